@@ -52,7 +52,8 @@ class Records:
     Args:
         rows: A list, or an Arrow table or record batch. An item is a dictionary of Python values, the `bytes` of a
             JSON message, a `Change` or a `BadRecord`. An empty list only advances the position.
-        position: Any JSON value from which `read` can continue after these records, also inside a transaction.
+        position: Any JSON value from which `read` can continue after these records, also inside a transaction. The keys
+            of a dictionary may be numbers too.
         split: The split that all of them are from, if the source has `splits`.
         in_transaction: True if their transaction continues in the next `Records`. A table gets the results of a whole
             transaction at once. This needs `has_changes` or `has_transactions`.

@@ -23,10 +23,12 @@ import { ungrantedColumns } from './source/column-access.ts';
 import { columnMeanings } from './source/column-meanings.ts';
 import { DatabaseSource } from './source/database-source.ts';
 import { needOfHistory, needsOnlyCurrentRows } from './source/need-of-history.ts';
+import { checkRowOptions } from './source/needed-changes.ts';
 import { handedOverSlot, hasSlot, releaseSlot, slotNote } from './source/replication-slot.ts';
 import { handoverProblem } from './source/slot-handover.ts';
 import {
   needsSnapshotFile,
+  OMISSION_OPTIONS,
   type PostgresSourceOptions,
   sourceOptions,
   type TablePosition,
@@ -69,7 +71,7 @@ const handover: Handover<PostgresSourceOptions, FoundTable> = {
 
 const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   options: sourceOptions,
-  editableOptions: EDITABLE_OPTIONS,
+  editableOptions: [...EDITABLE_OPTIONS, ...OMISSION_OPTIONS],
   target: tableTarget,
   canReread: true,
   table: sourceTable,
@@ -78,6 +80,7 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
 
   guarantee(endpoint) {
     parseAddress(endpoint);
+    checkRowOptions(endpoint);
     if (endpoint.spec.typed === true && endpoint.options.decimals === 'number') {
       throw invalid(
         endpoint,
@@ -107,12 +110,24 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
         mirror: await mirrorFacts(connection, table, context.spec.follow),
       };
       const parents = context.spec.follow && (await parentsOf(connection, table.oid));
+      const generated = table.columns.filter(({ isGenerated }) => isGenerated);
+      const unreplicated = context.spec.follow &&
+        generated.length > 0 && { generated: generated.map(({ name }) => name) };
       const found = { schema: table.schema, table: table.table, oid: table.oid };
       const meanings = await columnMeanings(connection, table.oid);
       const database = await databaseIdentity(connection);
       const notNull = table.columns.filter(({ isNotNull }) => isNotNull).map(({ name }) => name);
       const identity = { database, system: await systemIdentity(connection) };
-      return { ...found, ...parents, ...mirror, ...omissions, meanings, notNull, ...identity };
+      return {
+        ...found,
+        ...parents,
+        ...mirror,
+        ...omissions,
+        ...unreplicated,
+        meanings,
+        notNull,
+        ...identity,
+      };
     } finally {
       giveBack(context, connection);
     }

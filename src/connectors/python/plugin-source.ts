@@ -5,7 +5,14 @@ import type { PluginSpec, SourceSpec, Traits } from '../../job/index.ts';
 import type { MirrorFacts } from '../capabilities/tables.ts';
 import type { SourceConnector } from '../connector.ts';
 import { failed } from '../external/errors.ts';
+import { downstreamOf } from '../postgres/source/downstream.ts';
 import { needOfHistory, needsOnlyCurrentRows } from '../postgres/source/need-of-history.ts';
+import {
+  checkRowOptions,
+  PLAIN_ROW_OPTIONS,
+  plainRowOptions,
+  plainRowRules,
+} from '../postgres/source/needed-changes.ts';
 import { editableOptions, optionsSchema, type PluginOptions } from './plugin-options.ts';
 import {
   askPlugin,
@@ -24,14 +31,20 @@ const sourceInfo = z.object({
 type SourceInfo = z.output<typeof sourceInfo>;
 type PluginSource = SourceConnector<PluginOptions, SourceInfo>;
 
+/** The options that the engine handles for a source with changes. */
+const CHANGE_OPTIONS = { envelope: z.boolean().optional(), ...plainRowOptions };
+
 export function pluginSource(described: PluginSpec, traits: Traits): PluginSource {
   const plugin: Plugin = { role: 'source', described };
   const hasChanges = traits.changes === 'events';
   return {
-    options: optionsSchema(described, hasChanges ? { envelope: z.boolean().optional() } : {}),
-    editableOptions: editableOptions(described),
+    options: optionsSchema(described, hasChanges ? CHANGE_OPTIONS : {}),
+    editableOptions: [...editableOptions(described), ...(hasChanges ? PLAIN_ROW_OPTIONS : [])],
     isEndless: () => described.isEndless === true,
-    guarantee: () => present(described.guarantee, 'a described plug-in has a guarantee'),
+    guarantee(endpoint) {
+      if (hasChanges) checkRowOptions(endpoint);
+      return present(described.guarantee, 'a described plug-in has a guarantee');
+    },
     ...(hasChanges && { table: { mirrorFacts } }),
     ...(traits.isRepeatable && rereading(plugin, hasChanges)),
 
@@ -53,7 +66,11 @@ export function pluginSource(described: PluginSpec, traits: Traits): PluginSourc
         epoch: task.epoch ?? 0,
         warn: (message) => task.warn?.({ topic: message, message }),
       });
-      return PythonSource.open(process, task, { request, hasLastCalls: true });
+      const plainRows = plainRowRules(context.options, downstreamOf(task.plan, task.index));
+      return PythonSource.open(process, task, {
+        request: { ...request, plainRows },
+        hasLastCalls: true,
+      });
     },
 
     async release(context) {

@@ -51,7 +51,6 @@ import { checkUnits } from './mixed-units.ts';
 import { withPartitionedQueries } from './partition-queries.ts';
 import { withDetectedFormats } from './query-formats.ts';
 import { readColumns } from './read-columns.ts';
-import { notesOnMirrors } from './resolve-mirror.ts';
 import { resolveParquetSinks } from './resolve-parquet.ts';
 import { dependsOnTables, isLoad, withoutResultShapes, withQueries } from './resolve-queries.ts';
 import { type HeadersOf, resolveSinks } from './resolve-sink.ts';
@@ -130,7 +129,7 @@ const PASSES: readonly Pass[] = [
   reading(({ spec, input: { id } }) => ({
     notes: [...notesOnSeparateCommits({ id, spec }), ...warningsOfCascades({ id, spec })],
   })),
-  reading(({ spec }) => ({ notes: [...notesOnMirrors(spec), ...notesOnLostTypes(spec)] })),
+  reading(({ spec }) => ({ notes: notesOnLostTypes(spec) })),
   reading(({ spec }) => ({ notes: notesOnServerViews(spec) })),
 ];
 

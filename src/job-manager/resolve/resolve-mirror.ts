@@ -7,15 +7,7 @@
  * is reported.
  */
 import { boundSource, type MirrorFacts } from '../../connectors/index.ts';
-import {
-  isPipe,
-  type JobSpec,
-  NO_FIELD,
-  originOf,
-  type SinkSpec,
-  sinksOf,
-  traitsOf,
-} from '../../job/index.ts';
+import { isPipe, type JobSpec, NO_FIELD, type SinkSpec, traitsOf } from '../../job/index.ts';
 import { unsupported } from '../streams/connect-streams.ts';
 
 export interface MirrorInput {
@@ -83,9 +75,15 @@ function keyProblem(
   if (hidden !== undefined) {
     return `the source does not report the old value of the key '${hidden}'; use the primary key, or run ALTER TABLE ... REPLICA IDENTITY FULL`;
   }
+  // A key field that a step makes has no index to check.
+  if (uniqueIndexes.length > 0 || !key.every(isColumn)) return null;
   const better = uniqueKeys.find(({ isDeferrable }) => !isDeferrable);
-  if (uniqueIndexes.length > 0 || !keepsRows || better === undefined) return null;
-  return `${notUnique(key)}; use the key (${better.columns.join(', ')}), or create a unique index`;
+  const problem = `the source has no unique index on (${key.join(', ')}), so rows that share this key would replace each other`;
+  const otherwise =
+    better === undefined
+      ? "to keep the last row of each key, write plain rows with keep='last'"
+      : `use the key (${better.columns.join(', ')})`;
+  return `${problem}; create a unique index, or ${otherwise}`;
 }
 
 /** The unique keys that make `key` unique. */
@@ -94,33 +92,4 @@ function uniqueWithin(
   uniqueKeys: MirrorFacts['uniqueKeys'],
 ): MirrorFacts['uniqueKeys'] {
   return uniqueKeys.filter(({ columns }) => columns.every((name) => key.includes(name)));
-}
-
-function notUnique(key: readonly string[]): string {
-  return `the source has no unique index on (${key.join(', ')}), so rows that share this key would replace each other`;
-}
-
-/** Warns of mirrors whose key may not be unique, and of columns that the source does not replicate. */
-export function notesOnMirrors(spec: JobSpec): string[] {
-  const mirrors = sinksOf({ id: '', spec }).filter(({ sink }) => sink.apply === true);
-  if (mirrors.length === 0) return [];
-  const factsOf = (i: number): MirrorFacts | undefined =>
-    boundSource({ id: '', spec }, i)?.side.table?.mirrorFacts(spec.sources[i].connector?.checked);
-  const notes: string[] = [];
-  for (const output of mirrors) {
-    const facts = factsOf(originOf(output).sources[0]);
-    const key = output.sink.keyBy.map(String);
-    if (facts === undefined || key[0] === NO_FIELD) continue;
-    if (uniqueWithin(key, facts.uniqueKeys).length === 0)
-      notes.push(`warning: ${output.sink.file}: ${notUnique(key)}`);
-  }
-  for (const [i, { file }] of spec.sources.entries()) {
-    const { omitted = [] } = factsOf(i) ?? {};
-    if (omitted.length === 0) continue;
-    const columns = `the generated ${omitted.length === 1 ? 'column' : 'columns'} ${omitted.join(', ')}`;
-    notes.push(
-      `warning: a mirror of ${file} lacks ${columns}, which PostgreSQL does not replicate`,
-    );
-  }
-  return notes;
 }

@@ -15,6 +15,17 @@ from soak import scaled
 ACCOUNTS = 2000
 # Only a failing test waits this long.
 PATIENCE_SECONDS = 240
+TOTAL = """
+import rainstorm
+rows = rainstorm.jsonl('{url}/t', follow=True)
+
+@rows.aggregate(key='id', emit='each')
+def total(row, n=0):
+    return n + row['n']
+
+rows.to('{url}/totals', keep='last')
+rainstorm.run()
+"""
 MIRROR = """
 import os
 import rainstorm
@@ -79,6 +90,16 @@ class Jobs(Case):
         self.wait_until(lambda: self.job.poll() is not None)
         self.assertIn('would repeat rows', (self.folder / 'stderr').read_text())
         self.assertEqual((self.job.returncode, self.selected('copied')), (1, [(1,)]))
+
+    def test_a_total_of_plain_rows_fails_rather_than_count_an_update_twice(self):
+        self.sql('CREATE TABLE t (id INT PRIMARY KEY, n INT)', 'INSERT INTO t VALUES (1, 10)')
+        (self.folder / 'job.py').write_text(TOTAL.format(url=self.url))
+        self.start('run', 'job.py')
+        self.wait_until(lambda: self.has_table('totals') and self.selected('totals'))
+        self.sql('UPDATE t SET n = 15')
+        self.wait_until(lambda: self.job.poll() is not None)
+        self.assertIn('would count twice in the step total', (self.folder / 'stderr').read_text())
+        self.assertEqual((self.job.returncode, self.selected('totals')), (1, [(1, 10)]))
 
     def test_a_mirror_shows_only_whole_transactions_through_kills(self):
         rng = random.Random(1)

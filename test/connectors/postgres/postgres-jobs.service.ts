@@ -226,7 +226,7 @@ rainstorm.run()
 
 testUnless(
   postgresMissing,
-  'updates of plain rows warn about a stateful step, and the example handles them',
+  'an update of plain rows fails a stateful step until the URL has a choice; the example handles it',
   async (t) => {
     const own = new PostgresServer();
     t.teardown(() => own.remove());
@@ -239,52 +239,47 @@ testUnless(
       join(import.meta.dirname, '../../../operators/examples/README.md'),
       'utf8',
     );
+    const start = (place: Place, table: string, options: string, ...more: string[]) => {
+      const secret = `password.file=${place.write('password', PASSWORD)}`;
+      const to = table === 'orders' ? ['--to', `${own.url('revenue')}?keep=last&${secret}`] : [];
+      const url = `${own.directUrl(table)}?${secret}${options}`;
+      const job = place.start(['run', 'job.py', url, '--follow', ...to, ...more]);
+      t.teardown(() => job.interrupt());
+      return job;
+    };
     const follow = (script: string, table: string, ...more: string[]) => {
       const place = new Place(t);
       place.write('job.py', script);
       place.write('others.jsonl', '{"queue":"a"}\n');
-      const secret = `password.file=${place.write('password', PASSWORD)}`;
-      const to = table === 'orders' ? ['--to', `${own.url('revenue')}?keep=last&${secret}`] : [];
-      const url = `${own.directUrl(table)}?${secret}`;
-      const job = place.start(['run', 'job.py', url, '--follow', ...to, ...more]);
-      t.teardown(() => job.interrupt());
-      return { place, job };
+      return { place, job: start(place, table, '', ...more) };
     };
     const untilRevenue = (rows: string) =>
       until(async () => (await own.sql('SELECT * FROM revenue ORDER BY 1')).join() === rows, {
         what: `the revenue ${rows}`,
       });
-    const [lenient, strict] = [
-      follow(BACKLOG, 'tickets'),
-      follow(REMEMBERING, 'tickets', '--strict'),
-    ];
+    const counting = [follow(BACKLOG, 'tickets'), follow(REMEMBERING, 'tickets')];
     const totals = follow(
       page.split('`totals.py`')[1].split(/```(?:text)?/)[1],
       'orders',
       '--strict',
     );
-    for (const { place } of [lenient, strict]) await place.untilLines(1, 'backlog.jsonl');
+    for (const { place } of counting) await place.untilLines(1, 'backlog.jsonl');
     await untilRevenue('NL|3.75,SE|4');
 
     await own.sql(`UPDATE tickets SET hours = 4; DELETE FROM tickets;
       UPDATE orders SET country = 'SE' WHERE id = 1; DELETE FROM orders WHERE id = 3`);
     await untilRevenue('NL|2.25,SE|1.5');
-    await until(
-      () => /deleted row stays in the state of the step backlog/.test(lenient.job.stderr()),
-      {
-        what: 'the warning of the running job',
-      },
-    );
-    t.regex(lenient.job.stderr(), /an updated row reaches the stateful step backlog/);
-    await lenient.place.untilLines(2, 'backlog.jsonl');
-    t.is(JSON.parse(lenient.place.lines('backlog.jsonl')[1]).backlog, 7);
-    const failure = await strict.job.ended;
-    t.is(failure.code, 1);
-    t.regex(
-      failure.stderr,
-      /the job is strict, and an updated row reaches the stateful step backlog/,
-    );
-    for (const { job } of [lenient, totals]) {
+    for (const { place, job } of counting) {
+      const { code, stderr } = await job.ended;
+      t.is(code, 1);
+      t.regex(stderr, /would count twice in the step backlog/);
+      t.is(place.lines('backlog.jsonl').length, 1);
+    }
+    const [{ place }] = counting;
+    const resumed = start(place, 'tickets', '&updates=emit&deletes=skip');
+    await place.untilLines(2, 'backlog.jsonl');
+    t.is(JSON.parse(place.lines('backlog.jsonl')[1]).backlog, 7);
+    for (const job of [resumed, totals.job]) {
       job.interrupt();
       await job.ended;
     }

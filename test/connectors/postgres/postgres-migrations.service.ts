@@ -5,7 +5,7 @@ import { prepareSlot } from '../../../src/connectors/postgres/source/replication
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { PASSWORD, PostgresServer, poolerMissing, postgresMissing } from './server.ts';
-import { ids, insert, JOB, LARGE, submitSource } from './source-reader.ts';
+import { ids, insert, LARGE, submitSource } from './source-reader.ts';
 
 type Settings = Record<string, unknown>;
 
@@ -14,6 +14,14 @@ const sql = (text: string) => server.sql(text);
 const submit = (t: ExecutionContext, table: string, settings: Settings = {}) =>
   submitSource(t, server, table, settings);
 let version = 0;
+
+const UPSERT = `sources: [{ file: table }]
+stages: [{ name: same, type: transform, run: identity }]
+sink: { file: out.jsonl, keep: last, keyBy: [id] }`;
+const COUNT = `sources: [{ file: table }]
+stages: [{ name: counted, type: aggregate, run: count }]
+sink: { file: out.txt }`;
+const SKIP_GAPS = { onGap: 'skip' };
 
 test.before(async () => {
   if (postgresMissing !== null) return;
@@ -150,26 +158,54 @@ testSource('harmless maintenance neither stops the job nor warns', async (t) => 
   t.deepEqual(job.warnings, []);
 });
 
-testSource('options that are set again cause a warning, and fail a strict job', async (t) => {
+testSource('options that are set again fail the job, unless it skips gaps', async (t) => {
   await sql('CREATE TABLE again (id int PRIMARY KEY); CREATE PUBLICATION again FOR TABLE again');
   const job = await suspended(t, 'again', 0, { publication: 'again' });
-  const strict = await suspended(t, 'again', 0, {
-    publication: 'again',
-    job: `${JOB}\nstrict: true`,
-  });
+  const skipping = await suspended(t, 'again', 0, { publication: 'again', ...SKIP_GAPS });
   await sql(`ALTER PUBLICATION again SET (publish = 'insert, update, delete, truncate');
     ${insert('again', 1, 1)}`);
-  t.deepEqual(await (await job.resume()).read(1), ids(1, 1));
-  t.regex(job.warnings.join(), /options set again/);
-  await t.throwsAsync(strict.resume(), { message: /strict.*options set again/ });
+  await t.throwsAsync(job.resume(), { message: /options set again.*onGap=skip/ });
+  t.deepEqual(await (await skipping.resume()).read(1), ids(1, 1));
+  t.regex(skipping.warnings.join(), /options set again/);
 });
 
-testSource('a publication of only some actions is named in a warning', async (t) => {
-  await sql(
-    "CREATE TABLE outbox (id int); CREATE PUBLICATION appends FOR TABLE outbox WITH (publish = 'insert')",
-  );
-  const job = await suspended(t, 'outbox', 0, { publication: 'appends' });
-  t.regex(job.warnings.join(), /publication appends does not publish update, delete, truncate/);
+testSource('a publication may omit only the changes that the job does without', async (t) => {
+  await sql(`CREATE TABLE outbox (id int); ${insert('outbox', 1, 1)};
+    CREATE PUBLICATION appends FOR TABLE outbox WITH (publish = 'insert')`);
+  const open = async (settings: Settings) =>
+    (await submit(t, 'outbox', { publication: 'appends', ...settings })).open();
+  await t.throwsAsync(open({}), { message: /appends does not publish update, delete, truncate/ });
+  await t.throwsAsync(open({ deletes: 'skip' }), { message: /does not publish update, so/ });
+  for (const settings of [SKIP_GAPS, { updates: 'skip', deletes: 'skip' }])
+    t.deepEqual(await (await open(settings)).read(1), ids(1, 1));
+});
+
+testSource('plain rows fail at a change that they cannot express, unless told', async (t) => {
+  await sql('CREATE TABLE plain (id int PRIMARY KEY, n int)');
+  const [first, updated, second] = [
+    { id: 1, n: 0 },
+    { id: 1, n: 5 },
+    { id: 2, n: 0 },
+  ];
+  const cases: [Settings, RegExp | object[]][] = [
+    [{}, /rows have been deleted.*deletes=skip/],
+    [{ deletes: 'skip' }, [first, updated, second]],
+    [{ job: COUNT, deletes: 'skip' }, /would count twice in the step counted/],
+    [{ job: COUNT, deletes: 'skip', updates: 'emit' }, [first, updated, second]],
+    [{ job: COUNT, deletes: 'skip', updates: 'skip' }, [first, second]],
+  ];
+  const jobs = [];
+  for (const [settings] of cases) jobs.push(await suspended(t, 'plain', 0, settings));
+  await sql(`INSERT INTO plain VALUES (1, 0); UPDATE plain SET n = 5; DELETE FROM plain;
+    TRUNCATE plain; INSERT INTO plain VALUES (2, 0)`);
+  for (const [i, [, expected]] of cases.entries()) {
+    const reader = await jobs[i].resume();
+    if (expected instanceof RegExp) await t.throwsAsync(reader.read(3), { message: expected });
+    else t.deepEqual(parse(await reader.read(expected.length)), expected);
+    t.deepEqual(jobs[i].warnings, []);
+    await reader.source.close();
+    await jobs[i].release();
+  }
 });
 
 testSource('a position of an earlier release resumes, and is watched from then on', async (t) => {
@@ -194,33 +230,38 @@ testSource('a swap by rename fails a running job, which resumes if it is undone'
   t.regex(job.warnings.join(), /renamed to public.retired, and the job follows it there/);
 });
 
-testSource('changes that PostgreSQL never reports raise a warning', async (t) => {
-  const migrations: [migration: string, warning: RegExp][] = [
-    ['CREATE TABLE @_2 PARTITION OF @ DEFAULT', /^$/],
+testSource('changes that PostgreSQL never reports fail a job that depends on them', async (t) => {
+  const upsert = { job: UPSERT };
+  const attach =
+    'BEGIN; CREATE TABLE @_2 (LIKE @); COMMIT; ALTER TABLE @ ATTACH PARTITION @_2 DEFAULT';
+  const migrations: [migration: string, failure: RegExp | null, settings?: Settings][] = [
+    ['CREATE TABLE @_2 PARTITION OF @ DEFAULT', null],
     ['ALTER TABLE @ DETACH PARTITION @_1', /attached, detached or dropped/],
-    [
-      'BEGIN; CREATE TABLE @_2 (LIKE @); COMMIT; ALTER TABLE @ ATTACH PARTITION @_2 DEFAULT',
-      /attached, detached or dropped/,
-    ],
+    ['ALTER TABLE @ DETACH PARTITION @_1', null, { deletes: 'skip' }],
+    [attach, /attached, detached or dropped/, { deletes: 'skip' }],
     ['CREATE UNLOGGED TABLE @_2 PARTITION OF @ DEFAULT; ALTER TABLE @_2 SET LOGGED', /unlogged/],
     ['TRUNCATE @_1', /a partition has been truncated/],
     ['ALTER TABLE @ ALTER cents TYPE int USING cents * 100', /ALTER TABLE has rewritten/],
-    ['ALTER TABLE @ ADD fee int', /^$/],
-    ['ALTER TABLE @ ADD fee int DEFAULT 7', /does not report its default in existing rows/],
-    ['ALTER TABLE @ RENAME cents TO amount', /the column amount has been dropped, renamed/],
+    ['ALTER TABLE @ ALTER cents TYPE bigint', null, { updates: 'skip' }],
+    ['ALTER TABLE @ ADD fee int', null, upsert],
+    ['ALTER TABLE @ ADD fee int DEFAULT 7', /does not report its default in existing rows/, upsert],
+    ['ALTER TABLE @ RENAME cents TO amount', /the column amount has been dropped, renamed/, upsert],
+    ['ALTER TABLE @ RENAME cents TO amount; ALTER TABLE @ ADD fee int DEFAULT 7', null],
   ];
-  for (const [i, [migration, warning]] of migrations.entries()) {
+  for (const [i, [migration, failure, settings]] of migrations.entries()) {
     await sql(partitioned(`quiet${i}`, ', cents int'));
-    const job = await suspended(t, `quiet${i}`, 0);
+    const job = await suspended(t, `quiet${i}`, 0, settings);
     await sql(migration.replaceAll('@', `quiet${i}`));
-    await (await job.resume()).source.close();
-    t.regex(job.warnings.join(), warning, migration);
+    if (failure === null) await (await job.resume()).source.close();
+    else await t.throwsAsync(job.resume(), { message: failure }, migration);
+    t.deepEqual(job.warnings, [], migration);
+    await job.release();
   }
 });
 
 testSource('a job that can be repaired keeps its slot', async (t) => {
   await sql(partitioned('repaired'));
-  const job = await suspended(t, 'repaired', 0);
+  const job = await suspended(t, 'repaired', 0, SKIP_GAPS);
   await sql(
     `CREATE UNLOGGED TABLE repaired_2 PARTITION OF repaired DEFAULT; ${insert('repaired', 1, 1)}`,
   );
@@ -280,7 +321,7 @@ testSource('a new partition without the full identity yields no false nulls', as
 testSource('large values are read from a table that has been altered since', async (t) => {
   await sql(`CREATE TABLE memos (id int PRIMARY KEY, n int, gone text, kept jsonb);
     INSERT INTO memos VALUES (1, 0, ${LARGE}, to_jsonb(${LARGE}))`);
-  const job = await suspended(t, 'memos', 1);
+  const job = await suspended(t, 'memos', 1, SKIP_GAPS);
   await sql('UPDATE memos SET n = 1');
   await sql("ALTER TABLE memos DROP gone, ALTER kept TYPE text USING kept #>> '{}'");
   const [kept] = await sql(`SELECT ${LARGE}`);
@@ -291,7 +332,8 @@ testSource('a large value is found in a renamed column, or reported as missing',
   await sql(
     `CREATE TABLE texts (id int PRIMARY KEY, n int, doc text); INSERT INTO texts VALUES (1, 0, ${LARGE})`,
   );
-  const [early, late] = [await suspended(t, 'texts', 1), await suspended(t, 'texts', 1)];
+  const early = await suspended(t, 'texts', 1);
+  const late = await suspended(t, 'texts', 1, SKIP_GAPS);
   await sql('UPDATE texts SET n = 1');
   await sql('ALTER TABLE texts RENAME doc TO body; ALTER TABLE texts RENAME id TO number');
   const [doc] = await sql(`SELECT ${LARGE}`);
@@ -301,20 +343,21 @@ testSource('a large value is found in a renamed column, or reported as missing',
   t.regex(late.warnings.join(), /its record lacks doc/);
 });
 
-testSource('an update whose large value is gone never reaches an upsert sink', async (t) => {
+testSource('an update whose large value is gone is a dead letter, or fails state', async (t) => {
   await sql(
     `CREATE TABLE drafts (id int PRIMARY KEY, n int, body text); INSERT INTO drafts VALUES (1, 0, ${LARGE})`,
   );
-  const job = `sources: [{ file: table }]
-stages: [{ name: same, type: transform, run: identity }]
-sink: { file: out.jsonl, keep: last, keyBy: [id] }`;
-  const [mirror, log] = [await suspended(t, 'drafts', 1, { job }), await suspended(t, 'drafts', 1)];
+  const follow = (settings: Settings) =>
+    suspended(t, 'drafts', 1, { deletes: 'skip', ...settings });
+  const rejecting = [await follow({ job: UPSERT, ...SKIP_GAPS }), await follow({})];
+  const counting = await follow({ job: COUNT, updates: 'emit' });
   await sql("UPDATE drafts SET n = 1; DELETE FROM drafts; INSERT INTO drafts VALUES (2, 0, 'b')");
-  const reader = await mirror.resume();
-  t.deepEqual(parse(await reader.read(1)), [{ id: 2, n: 0, body: 'b' }]);
-  t.regex(reader.rejected.join(), /its record lacks body/);
-  t.deepEqual(parse(await (await log.resume()).read(1)), [{ id: 1, n: 1 }]);
-  t.regex(log.warnings.join(), /its record lacks body/);
+  for (const job of rejecting) {
+    const reader = await job.resume();
+    t.deepEqual(parse(await reader.read(1)), [{ id: 2, n: 0, body: 'b' }]);
+    t.regex(reader.rejected.join(), /its record lacks body/);
+  }
+  await t.throwsAsync((await counting.resume()).read(1), { message: /lacks body.*onGap=skip/ });
 });
 
 // Other tests could hold up this process for longer than the timeouts.

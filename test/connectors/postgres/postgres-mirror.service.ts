@@ -329,6 +329,7 @@ testUnless(
     CREATE TABLE users (id int PRIMARY KEY, email text)`);
     for (const [table, options, problem] of [
       ['keyless', '', /has no primary key; add one, or name unique columns with key=/],
+      ['keyless', ", key='n'", /no unique index on \(n\).*create a unique index/],
       ['deferred', '', /key is deferrable/],
       ['seats', ", key='place'", /key is deferrable/],
       ['seats', ", key='guest'", /no unique index on \(guest\).*use the key \(id\)/],
@@ -342,6 +343,39 @@ testUnless(
     }
   },
 );
+
+testUnless(postgresMissing, 'a mirror lacks a generated column only by choice', async (t) => {
+  await server.sql(`CREATE TABLE boxes (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (2 * id) STORED);
+    INSERT INTO boxes VALUES (4); CREATE TABLE boxes_own (LIKE boxes INCLUDING ALL)`);
+  const job = new Job(t, 'boxes');
+  const { code, stderr } = await job.start("changes.to(url('boxes_new'), apply=True)").ended;
+  t.is(code, 1, stderr);
+  t.regex(oneLine(stderr), /would lack the generated columns \(twice\).*generated=skip/);
+  const running = job.start(`changes.to(url('boxes_own'), apply=True)
+rainstorm.changes(url('boxes', '&generated=skip'), follow=True).to(url('boxes_new'), apply=True)`);
+  await untilHolds(running, `EXISTS (TABLE boxes_own) AND ${hasTable('boxes_new')}`);
+  await job.stop(running);
+  t.deepEqual([await rowsOf('boxes_own'), await rowsOf('boxes_new')], [['4|8'], ['4']]);
+});
+
+testUnless(postgresMissing, 'a filter deletes the row whose update it drops', async (t) => {
+  await server.sql(`CREATE TABLE tasks (id int PRIMARY KEY, status text); CREATE TABLE tasks_open (LIKE tasks INCLUDING ALL);
+    CREATE TABLE chores (LIKE tasks); ALTER TABLE chores REPLICA IDENTITY FULL; CREATE TABLE chores_open (LIKE chores);
+    INSERT INTO tasks VALUES (1, 'open'), (2, 'open'), (3, 'done'); INSERT INTO chores TABLE tasks`);
+  const job = new Job(t, 'tasks');
+  const running = job.start(`chores = rainstorm.changes(url('chores'), follow=True)
+for stream, name in ((changes, 'tasks_open'), (chores, 'chores_open')):
+    stream.filter(lambda change: not change['after'] or change['after']['status'] == 'open')
+    stream.to(url(name), apply=True)`);
+  await untilHolds(running, 'EXISTS (TABLE tasks_open) AND EXISTS (TABLE chores_open)');
+  const change = (table: string) => `UPDATE ${table} SET status = 'closed' WHERE id IN (1, 3);
+    INSERT INTO ${table} VALUES (4, 'open');`;
+  await server.sql(change('tasks') + change('chores'));
+  await untilHolds(running, 'EXISTS (SELECT FROM chores_open WHERE id = 4)');
+  await job.stop(running);
+  for (const table of ['tasks_open', 'chores_open'])
+    t.deepEqual(await rowsOf(table), ['2|open', '4|open']);
+});
 
 testUnless(
   postgresMissing,

@@ -143,8 +143,8 @@ testSource(
       `CREATE TABLE docs (id int PRIMARY KEY, n int, body text); INSERT INTO docs VALUES (1, 0, ${LARGE})`,
     );
     const [body] = await sql('SELECT body FROM docs');
-    const changes = await (await submit(t, 'docs', { envelope: true })).open();
-    const plain = await (await submit(t, 'docs')).open();
+    const changes = await (await submit(t, 'docs', { envelope: true, onGap: 'skip' })).open();
+    const plain = await (await submit(t, 'docs', { deletes: 'skip', onGap: 'skip' })).open();
     const read = async (reader: Reader, count: number) =>
       (await reader.read(count)).map((line) => JSON.parse(line));
     t.deepEqual(await read(changes, 1), [

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from base64 import b64encode
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from decimal import Decimal
 from math import isfinite
 from typing import Any
@@ -20,9 +20,6 @@ from .declared_forms import Spell, row_speller
 
 _OPERATIONS = ('snapshot', 'insert', 'update', 'delete', 'truncate')
 _SHOWN_BYTES = 1024
-_SKIPS_DELETIONS = (
-    'it reports deletions, which this job skips; read it with rainstorm.changes(), or in a query with --follow'
-)
 _COPIES_AGAIN = (
     'it copies its table again, which would repeat rows; start over with --restart, or read it with rainstorm.changes()'
 )
@@ -30,14 +27,21 @@ _CANNOT_RESUME = 'it cannot continue where it was interrupted, and would repeat 
 
 
 class RecordLines:
-    """`wants_changes`: each line is a change, in which a plain row is a snapshot. Otherwise each is a row."""
+    """`wants_changes`: each line is a change, in which a plain row is a snapshot. Otherwise each is a row.
 
-    def __init__(self, *, wants_changes: bool, follow: bool, warn: Callable[[str], None]) -> None:
+    For rows, `skipped` has the `op` of each change that is left out, and `refused` the error message for each that
+    fails the job (`src/connectors/postgres/source/needed-changes.ts`).
+    """
+
+    def __init__(
+        self, *, wants_changes: bool, follow: bool, skipped: Sequence[str], refused: Mapping[str, str]
+    ) -> None:
         self._is_typed = False
         self._spell: Spell | None = None
         self._wants_changes = wants_changes
         self._follow = follow
-        self._warn = warn
+        self._skipped = skipped
+        self._refused = refused
         self._has_given_rows = False
         self._encode = json.JSONEncoder(
             ensure_ascii=False, check_circular=False, allow_nan=False, default=self._default
@@ -81,20 +85,25 @@ class RecordLines:
     def _new_rows(self, rows: Sequence[Any]) -> list[Any]:
         kept = []
         is_emptied = False
+        refusal = None
         for row in rows:
             if type(row) is not Change:
                 if is_emptied:
                     raise ConnectorError(_COPIES_AGAIN)
                 kept.append(row)
-            elif _checked(row).after is not None:
-                kept.append(row.after)
-            elif row.op == 'truncate' and not (kept or self._has_given_rows):
                 continue
-            elif self._follow:
-                self._warn(_SKIPS_DELETIONS)
-                is_emptied = is_emptied or row.op == 'truncate'
-            else:
+            op, _, after = _checked(row)
+            if op == 'truncate' and not (kept or self._has_given_rows):
+                continue
+            if after is None and not self._follow:
                 raise ConnectorError(_CANNOT_RESUME)
+            is_emptied = is_emptied or op == 'truncate'
+            refusal = refusal or self._refused.get(op)
+            if after is not None and op not in self._skipped:
+                kept.append(after)
+        # This comes last, because no option helps if the deletion begins a new copy.
+        if refusal is not None:
+            raise ConnectorError(refusal)
         return kept
 
     def _objects(self, rows: Sequence[Any]) -> bytes | None:

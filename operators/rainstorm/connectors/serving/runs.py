@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 from typing import Any
 
 from ..source import BadRecord, Change, Idle, Records, Source, SplitEnd
 from .outbox import Run
+from .positions import position_of, text_of
 from .record_lines import RecordLines, as_list
 from .session import Head
 
@@ -22,10 +22,12 @@ class Runs:
     def __init__(self, source: Source, request: Head) -> None:
         self.is_spinning = False
         self._source = source
+        rules = request.get('plainRows', {})
         self._lines = RecordLines(
             wants_changes=request['wantsChanges'],
             follow=source.context.follow,
-            warn=source.context.warn,
+            skipped=rules.get('skipped', ()),
+            refused=rules.get('refused', {}),
         )
         if request['columns'] is not None:
             self._lines.declare(request['columns'])
@@ -41,13 +43,13 @@ class Runs:
     def freeze(self, position: Any) -> Any:
         if position is None:
             raise ValueError('the position of Records must not be None, which stands for the start')
-        return json.dumps(position)
+        return text_of(position)
 
     def saved(self, frozen: Any) -> str:
         return str(frozen)
 
     def restore(self, saved: str | None) -> Any:
-        return None if saved is None else json.loads(saved)
+        return None if saved is None else position_of(saved)
 
     def declare_splits(self, names: Sequence[str]) -> None:
         if isinstance(names, str) or not all(isinstance(name, str) for name in names):

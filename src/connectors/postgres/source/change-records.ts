@@ -6,8 +6,8 @@
  *
  * The server sends old values only for the table's *replica identity*, which is usually its primary
  * key. It also leaves out large values that an update did not change. Both are `UNCHANGED` in a
- * tuple here. If a query or a *mirror* (a sink that keeps a copy of the table) cannot do without
- * what is missing, the job fails or warns.
+ * tuple here. If the job cannot do without what is missing, it fails, or the record becomes a dead
+ * letter. A *mirror* is a sink that keeps a copy of the table.
  */
 import type { FieldTypes } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
@@ -22,6 +22,7 @@ import {
   ValueEncoders,
 } from './json-encoder.ts';
 import { LargeValues } from './large-values.ts';
+import { type PlainRowRules, plainRowRules } from './needed-changes.ts';
 import { type Lsn, type Relation, type RowChange, type Tuple, UNCHANGED } from './pgoutput.ts';
 import { rekeyed } from './queried-columns.ts';
 import { START_OVER } from './replication-slot.ts';
@@ -54,6 +55,7 @@ export class ChangeRecords {
   readonly #step: ChangeStep;
   readonly #encoders: ValueEncoders;
   readonly #largeValues: LargeValues;
+  readonly #rules: PlainRowRules;
   #columns: readonly EncodedColumn[] = [];
   /** The names of the columns in the table's replica identity. */
   #keys: readonly string[] = [];
@@ -68,6 +70,7 @@ export class ChangeRecords {
     this.#context = context;
     this.#control = control;
     this.#step = step;
+    this.#rules = plainRowRules(context.options, table.downstream);
     this.#encoders = new ValueEncoders(context);
     this.#largeValues = new LargeValues(context, control, this.#encoders);
   }
@@ -115,7 +118,7 @@ export class ChangeRecords {
   }
 
   async addTruncate(commit: Lsn): Promise<void> {
-    if (!this.#context.options.envelope) return this.#skipDeletion();
+    if (!this.#takes('truncate')) return;
     const line = this.table.withCommit(changeJson('truncate', 'null', 'null'), commit);
     this.#step.add(this.table, { line }, this.#types);
   }
@@ -124,7 +127,7 @@ export class ChangeRecords {
     change: RowChange,
     { xid, commit }: { readonly xid: number; readonly commit: Lsn },
   ): Promise<void> {
-    if (!this.#context.options.envelope && change.kind === 'delete') return this.#skipDeletion();
+    if (!this.#takes(change.kind)) return this.skip();
     if (this.table.isLoadedWhole) await this.#checkDefinitions(change);
     const record = await this.#recordOf(change, xid);
     const line = this.table.withCommit(record.line, commit);
@@ -139,16 +142,11 @@ export class ChangeRecords {
     if (this.#partition !== null) passed.checkPartition(this.#partition);
     this.#partition = null;
     if (after !== null) passed.checkRow(this.#columns, after);
-    if (passed.found === undefined || canCopyAgain) return;
-    const message = `${passed.found}; if the results depend on those rows, ${START_OVER}`;
-    await this.table.warn({ topic: 'passed', message });
+    if (passed.found !== undefined && !canCopyAgain) await this.table.checkGap(passed.found);
   }
 
   async #recordOf(change: RowChange, xid: number): Promise<ChangeRecord> {
     const { envelope } = this.#context.options;
-    if (!envelope && change.kind === 'update') {
-      await this.#warnOfWrongState('update');
-    }
     const columns = this.#columns;
     const old = change.before && this.#oldValues(change.before);
     if (change.kind !== 'insert') this.#checkOldRow(old);
@@ -228,41 +226,32 @@ export class ChangeRecords {
 
   /**
    * The record of a row whose large values could not be fetched. A mirror keeps the values that it
-   * has until a later change supersedes this one. An upsert would store null, so it gets a dead
-   * letter.
+   * has until a later change supersedes this one. Otherwise it is a dead letter, unless a mirror or
+   * the state of a step needs every change.
    */
   async #incomplete(line: string, missing: readonly string[]): Promise<ChangeRecord> {
-    const { mirrors, onlyUpserts } = this.table.downstream;
+    const { mirrors, onlyUpserts, statefulStep } = this.table.downstream;
     if (mirrors === 'all') return { line };
     const problem = `${LOST_VALUES}, so its record lacks ${missing.join(', ')}; ${KEEP_VALUES}`;
+    // An upsert would overwrite the stored values with null.
     if (onlyUpserts && mirrors === 'none') return { line, rejection: problem };
-    await this.table.warn({ topic: 'large values', message: problem });
-    return { line };
-  }
-
-  async #skipDeletion(): Promise<void> {
-    await this.#warnOfWrongState('deletion');
-    await this.table.warn({
-      topic: 'changes',
-      message:
-        'rows have been deleted, which plain rows cannot show; to receive deletions, use rainstorm.changes() or the option `envelope`',
-    });
+    if (this.#context.options.onGap === 'skip') {
+      await this.table.warn({ topic: 'large values', message: problem });
+      return { line };
+    }
+    const remedy = `${problem}. To take such records as they are, add onGap=skip to the URL`;
+    if (mirrors === 'none' && statefulStep === null) return { line, rejection: remedy };
+    throw failed(this.#context, remedy);
   }
 
   /**
-   * Plain rows do not say what they replace, so state that was built from them is wrong from here
-   * on.
+   * Whether a change of this kind becomes a record.
+   * @throws CONNECTOR_FAILED if plain rows cannot express it
    */
-  async #warnOfWrongState(change: 'update' | 'deletion'): Promise<void> {
-    const { statefulStep } = this.table.downstream;
-    if (statefulStep === null) return;
-    const problem =
-      change === 'update'
-        ? `an updated row reaches the stateful step ${statefulStep} as one more record, so it may count twice`
-        : `a deleted row stays in the state of the step ${statefulStep}`;
-    const message = `${problem}; to handle updates and deletions, read the table with rainstorm.changes() or the option \`envelope\` (see \`rainstorm help postgres-changes\`)`;
-    if (this.table.isStrict) throw failed(this.#context, `the job is strict, and ${message}`);
-    await this.table.warn({ topic: `stateful ${change}`, message });
+  #takes(op: string): boolean {
+    const problem = this.#rules.refused[op];
+    if (problem !== undefined) throw failed(this.#context, problem);
+    return !this.#rules.skipped.includes(op);
   }
 }
 

@@ -356,7 +356,7 @@ export class ChangeStream {
     if (outdated.length === 0) return;
     const marks = this.#tables.map(({ oid }) => {
       const own = present(marksOfTable(this.#marks, oid), 'each table has been checked');
-      const stale = own.stale ?? outdated.find((table) => table.oid === oid)?.passed.found;
+      const stale = own.stale ?? outdated.find((table) => table.oid === oid)?.passed.found?.message;
       return [oid, { ...own, ...(stale !== undefined && { stale }) }] as const;
     });
     this.#marks = catalogMarks(marks);

@@ -4,10 +4,11 @@
  * They need not cover more: `SELECT id, name FROM users` works although `users.password` is neither
  * granted nor published. A source is identified here by its index in the job.
  */
-import { type JobPlan, projectionOf } from '../../../job/index.ts';
+import { type JobPlan, originOf, projectionOf, sinksOf } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
 import type { Connection } from '../client/connection.ts';
 import { downstreamOf } from './downstream.ts';
+import { neededAmong } from './needed-changes.ts';
 import type { CheckedSource } from './source-options.ts';
 import type { FoundTable } from './table-state.ts';
 
@@ -63,19 +64,25 @@ function needsAllChanges(job: Job, source: number): boolean {
   return isChanges && queriedColumns !== null && !hasOnlyInsertReaders;
 }
 
-/** The kinds of changes that a query needs, among those that a publication omits. */
-export function missedByQuery(
+/**
+ * Why the job cannot follow a publication that omits these kinds of changes; null if it can. `onGap=skip` does not
+ * apply to what a query needs.
+ */
+export function omittedChangesProblem(
+  { options }: Pick<CheckedSource, 'options'>,
   job: Job,
   source: number,
   omitted: readonly string[],
-): readonly string[] {
-  if (needsAllChanges(job, source)) return omitted;
+): string | null {
+  const missed = omitted.length === 0 ? [] : neededAmong(job, source, options, omitted);
+  if (missed.length === 0) return null;
+  const problem = `the publication ${options.publication ?? 'of the job'} does not publish ${missed.join(', ')}`;
+  const remedy = 'use a publication without the option `publish`';
   const isQueried = downstreamOf(job, source).queriedColumns !== null;
-  return omitted.filter((action) => isQueried && action === 'insert');
-}
-
-export function omittedChangesProblem(publication: string, missed: readonly string[]): string {
-  return `the publication ${publication} does not publish ${missed.join(', ')}, so the query would have wrong results; use a publication without the option \`publish\``;
+  if (needsAllChanges(job, source) || (isQueried && missed.includes('insert')))
+    return `${problem}, so the query would have wrong results; ${remedy}`;
+  if (options.onGap === 'skip') return null;
+  return `${problem}, so the job would miss these changes; to do without them, add onGap=skip to the URL, or else ${remedy}`;
 }
 
 /**
@@ -100,6 +107,34 @@ export function checkAccess(
     const problem = `the publication ${publication} does not publish the whole table, and the job reads (${unlisted})`;
     throw failed(source, `${problem}; add these columns to its list`);
   }
-  const missed = missedByQuery(job, index, omittedChanges);
-  if (missed.length > 0) throw failed(source, omittedChangesProblem(publication, missed));
+  const problem = omittedChangesProblem(source, job, index, omittedChanges);
+  if (problem !== null) throw failed(source, problem);
+}
+
+/**
+ * Refuses a sink that is to get whole rows of a followed table, which lack its generated columns. A query names the
+ * columns that it reads, and a step of plain rows makes its own results.
+ * @throws CONNECTOR_FAILED
+ */
+export function checkCopiedColumns(
+  source: Pick<CheckedSource, 'url' | 'options'> & { readonly checked: FoundTable },
+  job: Job,
+  index: number,
+): void {
+  const { generated = [] } = source.checked;
+  if (source.options.generated === 'skip') return;
+  for (const output of sinksOf(job)) {
+    const { sink } = output;
+    const { sources, steps } = originOf(output);
+    const copiesRows = !source.options.envelope && steps?.every((kind) => kind === 'filter');
+    if (!sources.includes(index) || sink.ofQuery || !(sink.apply || copiesRows)) continue;
+    const computed = (sink.connector?.checked as Pick<FoundTable, 'generated'> | null)?.generated;
+    const isWanted = (name: string) => sink.columns.length === 0 || sink.columns.includes(name);
+    const lacking = generated.filter((name) => isWanted(name) && !computed?.includes(name));
+    if (lacking.length === 0) continue;
+    const problem = `${sink.file} would lack the generated columns (${lacking.join(', ')}), which PostgreSQL does not replicate`;
+    const remedy =
+      'generate them in that table too, or add generated=skip to the URL of the source';
+    throw failed(source, `${problem}; ${remedy}`);
+  }
 }

@@ -25,10 +25,16 @@ import {
 
 /** The kinds of Python steps whose results depend on earlier records. */
 const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join', 'sql'];
+/** Those that would count each version of a row. A join gives each version its own results, as a transform does. */
+const COUNTING_KINDS = STATEFUL_KINDS.filter((kind) => kind !== 'join');
 
 export interface Downstream {
   /** The name of the first stateful step that the records reach. */
   readonly statefulStep: string | null;
+  /** Likewise, the first one in which an updated row would count twice. */
+  readonly countingStep: string | null;
+  /** A step or a sink holds rows of the table, which become outdated if a migration changes them. */
+  readonly holdsRows: boolean;
   /** The records reach no stateful step, and only sinks that keep the last result of each key. */
   readonly onlyUpserts: boolean;
   /**
@@ -70,11 +76,13 @@ export interface Downstream {
 }
 
 export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number): Downstream {
-  const statefulStep = firstStatefulStep(job.spec, source);
+  const statefulStep = firstStatefulStep(job.spec, source, STATEFUL_KINDS);
   const sinks = sinksOf(job).filter((output) => originOf(output).sources.includes(source));
   const queries = useByQueries(job.spec, source);
   return {
     statefulStep,
+    countingStep: firstStatefulStep(job.spec, source, COUNTING_KINDS),
+    holdsRows: statefulStep !== null || sinks.some(({ sink }) => isUpsert(sink) || isMirror(sink)),
     onlyUpserts: statefulStep === null && sinks.every(({ sink }) => isUpsert(sink)),
     mirrors: queries.isQueryTable ? 'all' : mirrorsAmong(sinks),
     hasKeylessMirror: sinks.some(({ sink }) => isKeylessMirror(sink)),
@@ -177,7 +185,7 @@ function isTableOfQuery(spec: JobSpec, source: number): boolean {
 }
 
 /** Follows the source's records through the stages, and through the steps within Python stages. */
-function firstStatefulStep(spec: JobSpec, source: number): string | null {
+function firstStatefulStep(spec: JobSpec, source: number, kinds: readonly string[]): string | null {
   const { stages } = spec;
   const reachedStages = stages.filter((_, i) => sourcesReaching(spec, i + 1).includes(source));
   const isReached = (name: string) => reachedStages.some((stage) => stage.name === name);
@@ -195,7 +203,7 @@ function firstStatefulStep(spec: JobSpec, source: number): string | null {
     }
     for (const { name, kind, inputs, stateful } of part.details) {
       if (!inputs.some((input) => reached.has(`${part.of}/${input}`))) continue;
-      if (stateful || STATEFUL_KINDS.includes(kind)) return name;
+      if (stateful || kinds.includes(kind)) return name;
       reached.add(`${part.of}/${name}`);
     }
   }

@@ -6,11 +6,12 @@
  */
 import type { EncodedColumn } from './json-encoder.ts';
 import type { Tuple } from './pgoutput.ts';
+import type { UnreportedChange } from './table-marks.ts';
 import type { TableState } from './table-state.ts';
 
 export class PassedDefinitions {
   /** What the first such change has shown. The table's earlier rows are then outdated. */
-  found: string | undefined;
+  found: UnreportedChange | undefined;
   /** The names of the columns that the job reads; null for all. */
   readonly #read: readonly string[] | null;
   #partitions: ReadonlySet<number> = new Set();
@@ -31,8 +32,9 @@ export class PassedDefinitions {
 
   checkPartition(oid: number): void {
     if (this.#partitions.has(oid)) return;
-    this.found ??=
+    const message =
       'a partition has been detached or dropped, and PostgreSQL reports no changes for the rows that it held';
+    this.found ??= { topic: 'partitions', message, actions: ['delete'] };
   }
 
   checkRow(columns: readonly EncodedColumn[], values: Tuple): void {
@@ -45,11 +47,15 @@ export class PassedDefinitions {
       const isKnown = labels !== undefined && (labels.size === 0 || labels.has(text));
       if (isKnown) continue;
       if (this.#read?.includes(column.name) === false) continue;
-      if (labels === undefined) this.found ??= 'a column has been dropped or renamed';
+      if (labels === undefined) this.found ??= redefined('a column has been dropped or renamed');
       else if (hasOtherLabel(column.encode(text), labels))
-        this.found ??= 'a value of an enum has been renamed';
+        this.found ??= redefined('a value of an enum has been renamed');
     }
   }
+}
+
+function redefined(message: string): UnreportedChange {
+  return { topic: 'columns', message, actions: ['update'] };
 }
 
 /** Composite values are not taken apart. */

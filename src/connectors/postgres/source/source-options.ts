@@ -11,6 +11,7 @@ import type { CopyColumns } from '../../../tuples/index.ts';
 import type { CheckedContext, ConnectorContext } from '../../connector.ts';
 import { NAME_BYTES_MAX } from '../client/address.ts';
 import { connectionOptions } from '../client/connection-options.ts';
+import { PLAIN_ROW_OPTIONS, plainRowOptions } from './needed-changes.ts';
 import type { CatalogMarks } from './table-marks.ts';
 import type { FoundTable } from './table-state.ts';
 
@@ -23,7 +24,13 @@ export const sourceOptions = connectionOptions.extend({
     .max(NAME_BYTES_MAX)
     .optional()
     .describe('the name of a publication'),
+  ...plainRowOptions,
+  onGap: z.enum(['fail', 'skip']).optional().describe('fail or skip'),
+  generated: z.enum(['fail', 'skip']).optional().describe('fail or skip'),
 });
+
+/** The options with which the user accepts that something of a table is missing. A failed job resumes with them. */
+export const OMISSION_OPTIONS = [...PLAIN_ROW_OPTIONS, 'onGap', 'generated'];
 
 export type PostgresSourceOptions = z.output<typeof sourceOptions>;
 

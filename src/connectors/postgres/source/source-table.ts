@@ -18,17 +18,23 @@ import { LINE_BYTES_MAX } from '../../../tuples/index.ts';
 import { failed } from '../../external/errors.ts';
 import { type JoinedLines, routeOrReject, routeText } from '../../external/route-lines.ts';
 import type { RejectedRecord, SourceOptions, TableRecords } from '../../source.ts';
-import { checkAccess, missedByQuery, neededColumns } from './column-access.ts';
+import { checkAccess, neededColumns, omittedChangesProblem } from './column-access.ts';
 import type { ReadColumns } from './column-marks.ts';
 import { type Downstream, downstreamOf } from './downstream.ts';
+import { neededAmong } from './needed-changes.ts';
 import { PassedDefinitions } from './passed-definitions.ts';
 import type { Lsn } from './pgoutput.ts';
 import { checkQueriedColumns } from './queried-columns.ts';
 import { START_OVER } from './replication-slot.ts';
 import { takesCopy } from './snapshot-lines.ts';
 import type { CheckedSource, CopiedTables, TablePosition } from './source-options.ts';
-import { type CatalogMarks, marksOfTable } from './table-marks.ts';
+import { type CatalogMarks, marksOfTable, type UnreportedChange } from './table-marks.ts';
 import type { FoundTable } from './table-state.ts';
+
+/** The topics of the unreported changes that are certain to leave a query with wrong rows. */
+const CERTAIN_TOPICS = ['columns', 'rewrite', 'partitions'];
+/** The topics of the migrations that redefine columns without writing any row. */
+const COLUMN_TOPICS = ['columns', 'default'];
 
 export interface Share
   extends Pick<TableRecords, 'transaction' | 'isUnordered' | 'snapshotBytes' | 'isComplete'> {
@@ -49,7 +55,6 @@ export interface Taken {
 export class SourceTable {
   readonly context: CheckedSource;
   readonly downstream: Downstream;
-  readonly isStrict: boolean;
   /** The columns whose migrations matter. */
   readonly read: ReadColumns;
   /** Detects changes that use a column, enum label or partition which the catalog no longer has. */
@@ -62,7 +67,6 @@ export class SourceTable {
     const { mirrors, queriedColumns, heldColumns } = this.downstream;
     // An edited query may read a column that the stored snapshot has left out.
     if (!context.options.envelope) checkAccess(context, task.plan, task.index);
-    this.isStrict = task.plan.spec.strict === true;
     const read = Object.keys(queriedColumns ?? {});
     this.read = this.downstream.isQueryTable && read.length > 0 ? read : null;
     const columns = {
@@ -107,9 +111,27 @@ export class SourceTable {
     return this.downstream.mirrors === 'all' && !this.downstream.hasInsertReader;
   }
 
-  /** The kinds of changes that a query needs, among those that a publication omits. */
-  missedByQuery(omitted: readonly string[]): readonly string[] {
-    return omitted.length === 0 ? [] : missedByQuery(this.#task.plan, this.#task.index, omitted);
+  /** Why the job cannot follow a publication that omits these kinds of changes; null if it can. */
+  omittedChangesProblem(omitted: readonly string[]): string | null {
+    return omittedChangesProblem(this.context, this.#task.plan, this.#task.index, omitted);
+  }
+
+  /**
+   * Responds to changes that PostgreSQL has not reported, and that no new copy repairs.
+   * @throws CONNECTOR_FAILED if the results depend on them, unless the source has `onGap=skip`
+   */
+  async checkGap({ topic, message, actions }: UnreportedChange): Promise<void> {
+    const { context, downstream } = this;
+    if (actions.length === 0) return this.warn({ topic, message });
+    // A job that only passes rows on has given each one as it was at that time.
+    if (COLUMN_TOPICS.includes(topic) && !downstream.holdsRows) return;
+    if (neededAmong(this.plan, this.#task.index, context.options, actions).length === 0) return;
+    const queryHoldsRows = downstream.queriedColumns !== null && !downstream.hasOnlyInsertReaders;
+    if (queryHoldsRows && CERTAIN_TOPICS.includes(topic))
+      throw failed(context, `${message}, so a query would keep outdated rows; ${START_OVER}`);
+    if (context.options.onGap === 'skip') return this.warn({ topic, message });
+    const remedy = `to continue without those changes, add onGap=skip to the URL, or else ${START_OVER}`;
+    throw failed(context, `${message}; ${remedy}`);
   }
 
   /** Whether a query looks this table up, and takes the inserts of `stream`. */

@@ -3,10 +3,13 @@ import { canonicalJson, type SourceSpec } from '../../../job/index.ts';
 import type { Endpoint } from '../../connector.ts';
 import { parseAddress } from '../client/address.ts';
 import type { Connection } from '../client/connection.ts';
-import type { PostgresSourceOptions } from './source-options.ts';
+import { OMISSION_OPTIONS, type PostgresSourceOptions } from './source-options.ts';
 import type { FoundTable } from './table-state.ts';
 
 type Table = Endpoint<PostgresSourceOptions, SourceSpec> & { readonly checked: FoundTable };
+
+/** The options in which the tables of a group may differ. */
+const TABLE_OPTIONS = ['envelope', 'decimals', 'schema', ...OMISSION_OPTIONS];
 
 /**
  * Tables have the same key if they have the same connection options, and are all followed or all
@@ -25,7 +28,8 @@ export function groupKeys(tables: readonly Table[]): string[] {
 
 function connectionKey(table: Table): string {
   const { user, host, port, database } = parseAddress(table);
-  const { envelope: _, decimals: __, schema: ___, ...options } = table.options;
+  const shared = Object.entries(table.options).filter(([name]) => !TABLE_OPTIONS.includes(name));
+  const options = Object.fromEntries(shared);
   const { follow, isServerView = false } = table.spec;
   return canonicalJson([user, host, port, database, options, follow, isServerView]);
 }

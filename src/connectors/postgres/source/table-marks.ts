@@ -19,6 +19,12 @@ import type { Member, PublicationState, TableState } from './table-state.ts';
 /** The entry of a publication that names the table itself, rather than its parent or its schema. */
 const NAMES_TABLE = /^table:\d+$/;
 
+/** DDL that may have changed rows without replicating them. */
+export interface UnreportedChange extends JobWarning {
+  /** The kinds of changes that it amounts to. Without any, nothing shows that a row has changed. */
+  readonly actions: readonly ('insert' | 'update' | 'delete')[];
+}
+
 /** The marks of one table. Their size does not depend on the number of partitions. */
 export interface TableMarks {
   readonly publication: PublicationState;
@@ -81,54 +87,66 @@ export function publicationGap(before: PublicationState, now: PublicationState):
 }
 
 /**
- * Warns if the publication was altered but has its old settings. The catalog cannot tell a harmless
+ * Notices if the publication was altered but has its old settings. The catalog cannot tell a harmless
  * `ALTER PUBLICATION ... SET` from a change that was undone.
  */
 export function optionsSetAgain(
   before: PublicationState,
   now: PublicationState,
-): JobWarning | null {
+): UnreportedChange | null {
   if (before.version === now.version || before.settings !== now.settings) return null;
   const message =
     'the publication has had its options set again, and may have left out the changes of some rows in between';
-  return { topic: 'options', message };
+  return { topic: 'options', message, actions: ['insert', 'update', 'delete'] };
 }
 
-/**
- * Describes DDL since `before` that may have changed rows without replicating them; null if there
- * was none.
- */
-export function unreportedChange(
+/** Lists the DDL since `before` that may have changed rows without replicating them. */
+export function unreportedChanges(
   before: TableMarks,
   now: TableState,
   read: ReadColumns,
-): JobWarning | null {
+): UnreportedChange[] {
   const known = digests(now.members.filter(({ oid }) => oid <= before.newest));
   const attached = now.members.some(({ oid, wasAttached }) => oid > before.newest && wasAttached);
-  const reattached = before.links !== undefined && known.links !== before.links;
-  if (attached || reattached || known.members !== before.members) {
+  const removed = known.members !== before.members;
+  const reattached = !removed && before.links !== undefined && known.links !== before.links;
+  const changes: UnreportedChange[] = [];
+  if (attached || reattached || removed) {
     const message =
       'a partition has been attached, detached or dropped, and PostgreSQL reports no changes for the rows that it held';
-    return { topic: 'partitions', message };
+    const addsRows = attached || reattached;
+    const actions = addsRows ? (['insert', 'delete'] as const) : (['delete'] as const);
+    changes.push({ topic: 'partitions', message, actions });
   }
+  const rewritten = rewrittenFiles(before, now, read, known.files);
+  return rewritten === null ? changes : [...changes, rewritten];
+}
+
+/** @param knownFiles the present digest of the files of the members that `before` knew */
+function rewrittenFiles(
+  before: TableMarks,
+  now: TableState,
+  read: ReadColumns,
+  knownFiles: string,
+): UnreportedChange | null {
   // A table's first file has the number of its OID, and a partitioned table has none.
   const isNewFile = ({ oid, file }: Member) => oid > before.newest && file !== oid && file !== 0;
-  if (known.files === before.files && !now.members.some(isNewFile)) return null;
+  if (knownFiles === before.files && !now.members.some(isNewFile)) return null;
   if (now.columns !== before.columns && !areUntouched(before.fields, now, read)) {
     const message =
       'ALTER TABLE has rewritten the table, and PostgreSQL does not report the new values';
-    return { topic: 'rewrite', message };
+    return { topic: 'rewrite', message, actions: ['update'] };
   }
   if (now.members.length > 1) {
     const message =
       'a partition has been truncated or rewritten; PostgreSQL reports nothing if it was truncated by itself, or while it was unlogged';
-    return { topic: 'partition files', message };
+    return { topic: 'partition files', message, actions: ['delete'] };
   }
   // PostgreSQL refuses SET UNLOGGED for a table that a publication names.
   if (before.publication.entries.some((entry) => NAMES_TABLE.test(entry))) return null;
   const message =
     'the table has been truncated or rewritten; if it was unlogged for a while, the changes of that time are missing';
-  return { topic: 'files', message };
+  return { topic: 'files', message, actions: [] };
 }
 
 function digests(

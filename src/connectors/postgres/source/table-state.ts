@@ -34,6 +34,8 @@ export interface FoundTable extends TableName, KnownDatabase {
   /** Likewise, the columns and the kinds of changes that the named publication leaves out. */
   readonly unpublished?: readonly string[];
   readonly omittedChanges?: readonly string[];
+  /** The generated columns of a followed table, which PostgreSQL does not replicate. */
+  readonly generated?: readonly string[];
 }
 
 /** The table itself, a partition at any depth, or an inheritance child. */

@@ -6,7 +6,7 @@
  *    the cause can be undone.
  * 2. Rows may change in a way that PostgreSQL never reports. If only queries and mirrors (sinks
  *    that keep a copy) read the table, it is marked as *stale* and copied again. Otherwise the job fails
- *    if a query would keep wrong rows, and warns if not.
+ *    if its results depend on those rows (`SourceTable.checkGap`).
  * 3. Publishing a table without a replica identity makes the application's updates fail. If the
  *    job's own publication keeps doing that, it is dropped, and so is the slot, which needs it. A
  *    job that finds this state when it resumes keeps both and names the remedy, which loses
@@ -14,13 +14,11 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isFault } from '../../../core/index.ts';
-import type { JobWarning } from '../../../job/index.ts';
 import type { Claim } from '../../../views/index.ts';
 import { failed } from '../../external/errors.ts';
 import type { Connection } from '../client/connection.ts';
-import { omittedChangesProblem, readAmong } from './column-access.ts';
-import { changedColumns, type ReadColumns } from './column-marks.ts';
-import type { PassedDefinitions } from './passed-definitions.ts';
+import { readAmong } from './column-access.ts';
+import { changedColumns } from './column-marks.ts';
 import { checkQueriedColumns, rekeyed } from './queried-columns.ts';
 import { ReleaseWatch } from './release-watch.ts';
 import { identityProblem, isLockedExclusively } from './replica-identity.ts';
@@ -38,7 +36,8 @@ import {
   optionsSetAgain,
   publicationGap,
   type TableMarks,
-  unreportedChange,
+  type UnreportedChange,
+  unreportedChanges,
 } from './table-marks.ts';
 import {
   omittedActions,
@@ -55,10 +54,6 @@ import { ViewWatch } from './view-watch.ts';
  * How many checks in a row must find writes broken (3). A migration may replace a key in two steps.
  */
 const BROKEN_CHECKS_MAX = 3;
-/** The topics of the unreported changes that are certain to leave a query with wrong rows. */
-const HARMFUL_TOPICS = ['columns', 'rewrite', 'partitions'];
-
-type Warn = (warning: JobWarning) => Promise<void>;
 
 interface WatchOptions {
   readonly version: number;
@@ -144,37 +139,22 @@ class TableWatch {
   hasUnpublished = false;
   readonly #context: CheckedSource;
   readonly #watched: WatchedTable;
-  readonly #warn: Warn;
-  readonly #isStrict: boolean;
-  readonly #queriedKeys: readonly (readonly string[])[];
-  readonly #canCopyAgain: boolean;
-  /** A query holds the table's rows in its state. */
-  readonly #keepsRows: boolean;
-  readonly #read: ReadColumns;
-  readonly #passed: PassedDefinitions;
-  readonly #missedByQuery: SourceTable['missedByQuery'];
+  readonly #table: SourceTable;
   #brokenChecks = 0;
   /** True until the first check of a job that has resumed (3). */
   #isResuming: boolean;
 
   constructor(table: SourceTable, { version, isResuming }: WatchOptions) {
-    const { context, canCopyAgain } = table;
+    const { context } = table;
     this.#isResuming = isResuming;
-    this.#isStrict = table.isStrict;
-    this.#canCopyAgain = canCopyAgain;
-    this.#keepsRows = context.queriedColumns != null && !table.downstream.hasOnlyInsertReaders;
-    this.#queriedKeys = table.downstream.queriedKeys;
-    this.#read = table.read;
-    this.#missedByQuery = (omitted) => table.missedByQuery(omitted);
-    this.#passed = table.passed;
+    this.#table = table;
     this.#context = context;
     this.#watched = { table: context.checked, publication: publicationName(context), version };
-    this.#warn = (warning) => table.warn(warning);
   }
 
   async check(connection: Connection, before: TableMarks | undefined): Promise<TableMarks> {
     const state = await readTableState(connection, this.#watched);
-    this.#passed.update(state);
+    this.#table.passed.update(state);
     await this.#checkName(state);
     const unreported = unreportedRows(state, this.#watched.table);
     if (unreported !== null) throw failed(this.#context, unreported);
@@ -189,30 +169,24 @@ class TableWatch {
       const { types } = await declaredFields(connection, this.#watched.table.oid);
       checkQueriedColumns(this.#context, types);
     }
-    const setAgain = optionsSetAgain(before.publication, publication);
-    const change =
-      unreportedChange(before, state, this.#read) ??
-      changedColumns(before.fields, state, this.#read) ??
-      setAgain;
-    const stale = before.stale ?? change?.message;
-    if (stale !== undefined && this.#canCopyAgain) return { ...marks, stale };
-    if (change !== null) await this.#warn(this.#warningOrFailure(change, setAgain !== null));
+    const changes = this.#changesSince(before, state, publication);
+    const stale = before.stale ?? changes.at(0)?.message;
+    if (stale !== undefined && this.#table.canCopyAgain) return { ...marks, stale };
+    for (const change of changes) await this.#table.checkGap(change);
     return marks;
   }
 
-  /**
-   * The warning about an unreported change that no new copy can repair (2).
-   * @throws CONNECTOR_FAILED if the job must not continue
-   */
-  #warningOrFailure(change: JobWarning, wasPublicationAltered: boolean): JobWarning {
-    if (this.#keepsRows && HARMFUL_TOPICS.includes(change.topic)) {
-      const problem = `${change.message}, so a query would keep outdated rows`;
-      throw failed(this.#context, `${problem}; ${START_OVER}`);
-    }
-    const message = `${change.message}; if the results depend on those rows, ${START_OVER}`;
-    if (wasPublicationAltered && this.#isStrict)
-      throw failed(this.#context, `the job is strict, and ${message}`);
-    return { ...change, message };
+  #changesSince(
+    before: TableMarks,
+    state: TableState,
+    publication: PublicationState,
+  ): UnreportedChange[] {
+    const { read } = this.#table;
+    const changes = unreportedChanges(before, state, read);
+    const columns = changedColumns(before.fields, state, read);
+    if (columns !== null) changes.push({ ...columns, actions: ['update'] });
+    const setAgain = optionsSetAgain(before.publication, publication);
+    return setAgain === null ? changes : [...changes, setAgain];
   }
 
   /**
@@ -222,7 +196,8 @@ class TableWatch {
   #checkQueriedKey({ key }: TableState): void {
     const known = (this.#context.spec.key ?? []).toSorted();
     const isKnown = (other: readonly string[]) => isDeepStrictEqual(other.toSorted(), known);
-    if (known.length === 0 || isKnown(key) || !this.#queriedKeys.some(isKnown)) return;
+    const { queriedKeys } = this.#table.downstream;
+    if (known.length === 0 || isKnown(key) || !queriedKeys.some(isKnown)) return;
     const problem = `the query finds rows by (${known.join(', ')}), which is no longer the primary key`;
     throw rekeyed(this.#context, problem);
   }
@@ -246,7 +221,10 @@ class TableWatch {
     const renamed = `the table has been renamed to ${table.name}`;
     // A view with the old name is the usual way to rename a table without downtime.
     if (named === null || named.kind === 'v') {
-      return this.#warn({ topic: 'renamed', message: `${renamed}, and the job follows it there` });
+      return this.#table.warn({
+        topic: 'renamed',
+        message: `${renamed}, and the job follows it there`,
+      });
     }
     throw failed(
       this.#context,
@@ -270,16 +248,8 @@ class TableWatch {
       if (unpublished === null || readAmong(unpublished, this.#context.neededColumns).length > 0)
         throw lose('no longer publishes the whole table');
     }
-    const missing = omittedActions(now);
-    const missed = this.#missedByQuery(missing);
-    if (missed.length > 0) {
-      const problem = omittedChangesProblem(this.#watched.publication, missed);
-      throw failed(this.#context, `${problem}, and ${START_OVER}`);
-    }
-    if (missing.length > 0) {
-      const message = `${name} does not publish ${missing.join(', ')}, so the job misses these changes; to receive them, use a publication without the option \`publish\``;
-      await this.#warn({ topic: 'actions', message });
-    }
+    const problem = this.#table.omittedChangesProblem(omittedActions(now));
+    if (problem !== null) throw failed(this.#context, `${problem}, and ${START_OVER}`);
     return now;
   }
 

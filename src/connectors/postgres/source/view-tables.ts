@@ -12,7 +12,7 @@ import {
 } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
 import { quoteName } from '../../sql/statements.ts';
-import { checkAccess } from './column-access.ts';
+import { checkAccess, checkCopiedColumns } from './column-access.ts';
 import { downstreamOf } from './downstream.ts';
 import type { CheckedSource } from './source-options.ts';
 
@@ -28,6 +28,7 @@ export function checkTableUse(source: Table, job: Job, index: number): void {
     if (views.length === 0 || !isFault(error, 'CONNECTOR_FAILED')) throw error;
     throw refusal(source, views, `in ${nameOf(source)}, ${error.parameters.problem}`);
   }
+  checkCopiedColumns(source, job, index);
   if (views.length === 0) return;
   const read = Object.keys(downstreamOf(job, index).queriedColumns ?? {});
   checkGeneratedColumns(source, views, read);

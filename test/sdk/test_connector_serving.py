@@ -1,0 +1,43 @@
+"""What the engine gets from the source of a plug-in, and what it gives back."""
+
+from __future__ import annotations
+
+import unittest
+from typing import Any
+
+from rainstorm.connectors import Change, ConnectorError, Context, Records, Source
+from rainstorm.connectors.serving.runs import Runs
+
+CHANGES = [{'id': 1}, Change('update', after={'id': 1, 'n': 2}), Change('delete', before={'id': 1})]
+
+
+class Table(Source):
+    has_changes = True
+
+
+def runs(**rules: Any) -> Runs:
+    request = {'wantsChanges': False, 'columns': None, 'from': None, 'plainRows': rules}
+    return Runs(Table(Context('table://', follow=True)), request)
+
+
+class ServingTest(unittest.TestCase):
+    def test_a_position_comes_back_with_its_keys(self) -> None:
+        served = runs()
+        for position in ({0: 50, '0': 7}, [{'items': {1.5: {None: []}}}], {'a': [1]}, 'pairs:', 3):
+            self.assertEqual(served.restore(served.saved(served.freeze(position))), position)
+
+    def test_a_position_that_an_earlier_release_stored_is_json(self) -> None:
+        self.assertEqual(runs().restore('{"items": [[1, 2]]}'), {'items': [[1, 2]]})
+
+    def test_plain_rows_leave_out_only_the_changes_that_are_skipped(self) -> None:
+        for skipped, text in ((['delete'], b'{"id": 1}\n{"id": 1, "n": 2}\n'), (['update', 'delete'], b'{"id": 1}\n')):
+            self.assertEqual(runs(skipped=skipped).run(Records(CHANGES, 1)).text, text)
+
+    def test_a_refused_change_fails_the_source(self) -> None:
+        for op in ('update', 'delete'):
+            with self.assertRaisesRegex(ConnectorError, f'no {op}'):
+                runs(refused={op: f'no {op}'}).run(Records(CHANGES, 1))
+
+
+if __name__ == '__main__':
+    unittest.main()
