@@ -142,6 +142,11 @@ export const sourceFaults = {
     exit: 1,
     says: '{source} was saved again, and the query cannot take back its earlier rows; run it with --restart, and add --key TABLE=COLUMNS --on-gap skip if later edits should replace rows',
   },
+  UPLOAD_UNFINISHED: {
+    domain: 'user',
+    exit: 2,
+    says: 'the upload of the HyDFS file {name} has not finished; wait for it, or if it was cut off, run `rainstorm fs rm {name}` and create the file again',
+  },
   SOURCE_LOG_GONE: {
     domain: 'user',
     exit: 1,

@@ -481,6 +481,7 @@ export {
   type SinkCompression,
   type TextOptions,
 } from './text-options.ts';
+export { finishedUploads, uploadMarkerOf } from './unfinished-uploads.ts';
 export { type Upload, uploadedName, uploadFolder, uploadOf, uploadSchema } from './uploads.ts';
 export { type JobWarning, readWarnings, warningsFileName } from './warnings.ts';
 export {

@@ -2,11 +2,14 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { placesNow } from '../../src/cli/commands/fs.ts';
+import { uploadMarked } from '../../src/cli/commands/marked-upload.ts';
 import { type Clock, fault, systemClock } from '../../src/core/index.ts';
+import { finishedUploads, uploadMarkerOf } from '../../src/job/index.ts';
 import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
+import { openFiles, simDisk } from '../hydfs/helpers.ts';
 import { command, hurriedClock, shell } from './helpers.ts';
 
 test('a file is made, grown from a path and from stdin, listed, read in part, fetched and removed', async (t) => {
@@ -54,6 +57,52 @@ test('a file is made, grown from a path and from stdin, listed, read in part, fe
   t.regex(await says('fs ls jobs/'), /^jobs\/7+\/log /m);
   for (const { name } of JSON.parse(await says('fs ls --json'))) await says(`fs rm ${name}`);
   t.is(await says('fs ls'), '');
+});
+
+test('no job reads a file whose upload has not finished', async (t) => {
+  const cwd = tmpDir(t);
+  const run = (...words: string[]) => command(cwd, words, { stdin: 'n\n1\n' });
+  await run('fs', 'create', 'in/a.csv', '-');
+  // This is what an upload leaves when it is killed.
+  await run('fs', 'create', 'in/b.csv', '-');
+  await run('fs', 'create', uploadMarkerOf('in/b.csv'));
+  const count = (source: string) =>
+    rainstorm(t, ['sql', `SELECT count(*) n FROM '${source}'`], { cwd });
+  t.is((await count('hydfs:in')).stdout, '{"n":1}\n');
+  t.regex((await count('hydfs:in/b.csv')).stderr, /UPLOAD_UNFINISHED/);
+  t.regex((await run('fs', 'create', 'in/b.csv', '-')).stderr, /UPLOAD_UNFINISHED/);
+  await run('fs', 'rm', 'in/b.csv');
+  await run('fs', 'create', 'in/b.csv', '-');
+  t.is((await count('hydfs:in')).stdout, '{"n":2}\n');
+});
+
+test('an upload is marked while it runs, and leaves nothing if it is interrupted or fails', async (t) => {
+  const fs = await openFiles(simDisk().mount());
+  let interrupt = (): void => t.fail('no handler');
+  const io = {
+    onInterrupt(stop: (signal: NodeJS.Signals) => void) {
+      interrupt = () => stop('SIGINT');
+      return () => undefined;
+    },
+  };
+  const interrupted = await uploadMarked(fs, 'a', io, async () => {
+    t.deepEqual(await finishedUploads(fs, await fs.list('a')), []);
+    interrupt();
+    return new Promise(() => undefined);
+  });
+  t.is(interrupted, null);
+  const failing = uploadMarked(fs, 'a', io, () => Promise.reject(new Error('cut off')));
+  await t.throwsAsync(failing, { message: 'cut off' });
+  t.deepEqual(await fs.list(''), []);
+});
+
+test('the positional job refuses lines that end with CR alone', async (t) => {
+  const cwd = tmpDir(t);
+  writeFileSync(join(cwd, 'in.csv'), 'a,x\rb,y\r');
+  const words = 'run . 1 1 count_by_column.py 1 aggregate 1 in.csv false 100 5 25 out.txt true';
+  const { code, stderr } = await rainstorm(t, words.split(' '), { cwd });
+  t.regex(stderr, /its lines end with CR alone/);
+  t.is(code, 2);
 });
 
 test('a name that no file can have is refused before anybody is asked', async (t) => {

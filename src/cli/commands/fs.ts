@@ -23,6 +23,7 @@ import { humanBytes, humanCount, visible } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
 import { showTransfer, type Transfer } from '../transfer.ts';
 import { givenName } from './file-name.ts';
+import { removeWithMarker, uploadMarked } from './marked-upload.ts';
 import { momentText, printListing, printResult, type Shown } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 
@@ -57,6 +58,8 @@ const statColumns: readonly Shown<FileInfo>[] = [
 /** How long `create` waits until a new file has all its copies. */
 const COPIES_MS = 10_000;
 const LOOK_MS = 100;
+/** Exit code after Ctrl-C (128 + SIGINT). */
+const INTERRUPTED = 130;
 
 async function create(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, , stored, local] = line.words;
@@ -68,13 +71,19 @@ async function create(line: CommandLine, io: Io): Promise<ExitCode> {
     line,
     io,
     async (service) => {
-      const info = await service.create(name);
-      const bytes = input === null ? 0 : (await appendAll(service, name, input, shown)).bytes;
-      const places = await allPlaces(service, name, io);
-      return { info: { ...info, length: bytes }, places };
+      const fill = async (from: Input): Promise<number> =>
+        (await appendAll(service, name, from, shown)).bytes;
+      const info = await (input === null
+        ? service.create(name)
+        : uploadMarked(service, name, io, () => fill(input)));
+      return info && { info, places: await allPlaces(service, name, io) };
     },
     options,
   );
+  if (made === null) {
+    await write(io.stderr, `interrupted, so ${visible(name)} was not created\n`);
+    return INTERRUPTED;
+  }
   const { info, places } = made;
   const bytes = input === null ? '' : `, ${humanCount(info.length)} bytes`;
   const text = `created ${visible(name)} (file id ${info.fileId})${bytes}${atReplicas(places)}`;
@@ -130,7 +139,10 @@ function addressesOf(info: FileInfo, places: FilePlaces | null): readonly string
 
 async function remove(line: CommandLine, io: Io): Promise<ExitCode> {
   const name = givenName(line.words[2]);
-  await ask(line, io, (service) => service.remove(name), { again: 'refused', brief: true });
+  await ask(line, io, (service) => removeWithMarker(service, name), {
+    again: 'refused',
+    brief: true,
+  });
   await printResult(line, io, { text: `removed ${visible(name)}`, json: { name } });
   return 0;
 }

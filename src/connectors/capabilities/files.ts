@@ -22,7 +22,12 @@ export interface SourceFiles<Options, Checked> {
 /** A source that may be one file. Submission then stores it, and `open` is not used. */
 export interface Downloads<Options> {
   isWanted(options: Options): boolean;
-  start(context: CheckContext<Options, SourceSpec>): Promise<Download>;
+  start(context: CheckContext<Options, SourceSpec>, reader: DownloadReader): Promise<Download>;
+}
+
+export interface DownloadReader {
+  /** A query names the source without a format, so it need not be CSV, as its settings say for now. */
+  readonly detectsFormat: boolean;
 }
 
 export interface Download {

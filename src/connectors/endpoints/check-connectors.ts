@@ -109,7 +109,11 @@ function refuseFileSettings({ side, endpoint }: BoundSource, job: JobSpec): void
  * @throws CONNECTOR_INVALID, CONNECTOR_UNAVAILABLE, CONNECTOR_FAILED, SECRET_MISSING
  */
 export async function checkConnectors(
-  job: Job & { readonly fs: FileSystem; readonly edited?: JobSpec | undefined },
+  job: Job & {
+    readonly fs: FileSystem;
+    readonly edited?: JobSpec | undefined;
+    readonly detectsFormat?: (source: number) => boolean;
+  },
   host: ConnectorHost,
   withSources?: (sources: readonly SourceSpec[]) => Promise<JobSpec>,
   only?: 'sources' | 'sinks',
@@ -126,7 +130,8 @@ export async function checkConnectors(
     if (job.edited && source.connector?.checked !== undefined) return source;
     retryLimitMs({ ...bound.endpoint, ...host }); // refuses an invalid limit before it is needed
     const checked = await limited(bound, host, (context) => bound.side.check({ ...context, note }));
-    const declared = await storeDownload(job, i, { ...host, note });
+    const detectsFormat = job.detectsFormat?.(i) === true;
+    const declared = await storeDownload(job, { index: i, detectsFormat }, { ...host, note });
     const fields = await limited(bound, host, async (context) => {
       return spec.dataFormat && bound.side.declare?.({ ...context, checked });
     });

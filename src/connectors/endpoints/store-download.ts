@@ -2,6 +2,7 @@
 import { isFault, mapConcurrent, present } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobPlan, pipedInputFileName, type SourceSpec } from '../../job/index.ts';
+import type { DownloadReader } from '../capabilities/files.ts';
 import { boundSource, type ConnectorHost } from './endpoints.ts';
 
 /** Appends on their way to the disk. */
@@ -14,7 +15,7 @@ const APPENDS = 32;
  */
 export async function storeDownload(
   { fs, ...job }: Pick<JobPlan, 'id' | 'spec'> & { readonly fs: FileSystem },
-  index: number,
+  { index, ...reader }: DownloadReader & { readonly index: number },
   { note, ...host }: ConnectorHost & { readonly note: (text: string) => void },
 ): Promise<Partial<Pick<SourceSpec, 'encoding'>>> {
   const bound = boundSource(job, index);
@@ -31,7 +32,7 @@ export async function storeDownload(
     writer.append({ seq: ++seq, parts: [piece] });
   try {
     const context = { ...bound.context(host, stop.signal), note };
-    const download = present(await bound.side.downloads?.start(context), 'it can download');
+    const download = present(await bound.side.downloads?.start(context, reader), 'it can download');
     for await (const _ of mapConcurrent(download.chunks, APPENDS, append));
     const encoding = download.encoding();
     return encoding === null ? {} : { encoding };

@@ -5,6 +5,7 @@
  */
 import type { SourceSpec } from '../../job/index.ts';
 import { compressionOf, encodingOf, isPlainAscii } from '../../records/index.ts';
+import type { DownloadReader } from '../capabilities/files.ts';
 import type { CheckContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
 import { isParquet } from '../parquet/parquet-text.ts';
@@ -17,6 +18,8 @@ const MARKUP_TYPE = /^(?:text\/html|(?:text|application)\/(?:[\w.-]+\+)?xml)$/;
 const HTML_START = /^<(?:!doctype\s+html|html)[\s>]/i;
 const MARKUP = /^<[!?a-z]|<(?:html|body|form|script|meta|a)[\s>]/i;
 const NOT_RECORDS = /^(?:multipart|image|audio|video)\//;
+/** JSON at such an address is an error message. */
+const TABLE_URL = /^[^?#]*\.[ct]sv(?:\.\w+)?(?:[?#]|$)/i;
 
 type Context = CheckContext<HttpSourceOptions, SourceSpec>;
 
@@ -24,12 +27,14 @@ export class DownloadedContent {
   readonly #context: Context;
   readonly #type: MediaType;
   readonly #redirect: URL | null;
+  readonly #takesJson: boolean;
   #head = Buffer.alloc(0);
   /** Starts with the first chunk that is not plain ASCII. */
   #sample = Buffer.alloc(0);
 
   /** @param redirect where the content came from, if that is another path than the one requested */
-  constructor(context: Context, type: MediaType, redirect: URL | null) {
+  constructor(context: Context, type: MediaType, redirect: URL | null, reader: DownloadReader) {
+    this.#takesJson = reader.detectsFormat && !TABLE_URL.test(context.url);
     this.#context = context;
     this.#type = type;
     this.#redirect = redirect;
@@ -103,9 +108,8 @@ export class DownloadedContent {
       if (essence.includes('html')) return 'a web page';
       return format === 'lines' ? null : 'XML';
     }
-    return isJson && isJsonType(this.#type) && (format === 'csv' || format === 'tsv')
-      ? 'JSON'
-      : null;
+    const needsTable = (format === 'csv' || format === 'tsv') && !this.#takesJson;
+    return isJson && isJsonType(this.#type) && needsTable ? 'JSON' : null;
   }
 }
 

@@ -30,6 +30,7 @@ const clientFields = {
 
 export const sourceOptions = z.strictObject({
   listen: z.boolean().default(false).describe('true or false'),
+  followNext: z.boolean().default(true).describe('true or false'),
   maxBytes: z
     .int()
     .min(1)

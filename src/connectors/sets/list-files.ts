@@ -12,6 +12,7 @@ import { buffer } from 'node:stream/consumers';
 import { type Fault, fault, present, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
+  finishedUploads,
   formatLocation,
   isFolderSink,
   type JobSpec,
@@ -310,7 +311,7 @@ async function storedFiles(text: string, fs: Pick<FileSystem, 'list'>): Promise<
     : (name: string) => name.startsWith(pattern) && isInFolder(name.slice(pattern.length));
   const names = await fs.list(fixedFolder(pattern));
   const prefix = text.slice(0, text.length - pattern.length);
-  return names.filter(selects).map((name) => `${prefix}${name}`);
+  return (await finishedUploads(fs, names.filter(selects))).map((name) => `${prefix}${name}`);
 }
 
 /** Files that Windows Explorer leaves in folders. */

@@ -3,6 +3,7 @@ import { type ConnectorHost, checkConnectors, inRound } from '../../connectors/i
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobSpec, type SourceSpec, sinkSpecs, withSinks } from '../../job/index.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
+import { readingSources } from '../streams/source-readers.ts';
 import { checkOwnArchives } from './own-archives.ts';
 import { resolveSinks } from './resolve-sink.ts';
 
@@ -24,11 +25,13 @@ export async function checkSystems(
   if ([...spec.sources, ...sinks].every(({ connector }) => !connector)) return { spec, notes: [] };
   const withKeys = (sources: readonly SourceSpec[]): Promise<JobSpec> =>
     resolveSinks({ ...spec, sources }, streams);
+  const detectsFormat = (source: number): boolean =>
+    readingSources(spec, streams, source).some(({ options }) => options.detect);
   const hasMirror = only === undefined && sinks.some(({ apply }) => apply);
   const keyed = only === 'sources' ? spec : await withKeys(spec.sources);
   const { spec: checked, notes } = await inRound((round) =>
     checkConnectors(
-      { id, spec: keyed, fs, edited },
+      { id, spec: keyed, fs, edited, detectsFormat },
       { ...host, round },
       hasMirror ? withKeys : undefined,
       only,

@@ -16,6 +16,7 @@ import {
 } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
+  finishedUploads,
   formatLocation,
   isUpsert,
   isWrittenWhole,
@@ -86,6 +87,7 @@ async function checkStored(name: string, fs: FileSystem): Promise<void> {
     if (!isFault(error, 'FILE_MISSING')) throw error;
     throw fault('SOURCE_MISSING', { source: `hydfs:${name}` }, error);
   });
+  if ((await finishedUploads(fs, [name])).length === 0) throw fault('UPLOAD_UNFINISHED', { name });
 }
 
 /** Also true for one file under two names: replacing the destination would destroy the source. */

@@ -42,6 +42,7 @@ import { type InputFacts, type PlannedJob, planStreams } from '../streams/plan-s
 import { withTableClocks } from '../streams/query-sources.ts';
 import { withoutPartitions } from '../streams/source-readers.ts';
 import { checkFields } from './check-fields.ts';
+import { checkLineEnds } from './check-line-ends.ts';
 import { checkSystems } from './check-systems.ts';
 import { checkTextOptions } from './check-text-options.ts';
 import { refuseCutJson } from './cut-json.ts';
@@ -117,6 +118,7 @@ const PASSES: readonly Pass[] = [
   decideKeys,
   decideDelivery,
   reading(decideSources),
+  reading(checkLines),
   resolveQueries,
   reading(({ spec }) => ({ spec: withSinkNumbers(spec) })),
   reading(checkWhatIsRead),
@@ -255,6 +257,11 @@ function partitionQueries({ spec, job, facts, clock, input }: Draft & Resolving)
   const isPreview = input?.isPreview === true;
   const measuring = input && { fs: input.fs, host: input.host, clock };
   return withPartitionedQueries(spec, job, { ...facts, isPreview, measuring }, clock);
+}
+
+async function checkLines({ spec, readers, input }: Reading): Promise<Partial<Draft>> {
+  if (!input.continuesJob) await checkLineEnds({ ...input, spec }, readers);
+  return {};
 }
 
 function checkWhatIsRead({ spec, input }: Reading): Change {

@@ -3,6 +3,7 @@ import type { OutgoingHttpHeaders } from 'node:http';
 import zlib from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
 import { download } from '../../../src/connectors/http/download.ts';
+import { nextLinkIn } from '../../../src/connectors/http/pages.ts';
 import { Place, range, same } from '../../e2e/helpers/place.ts';
 import { COPY, contextOf, downloaded, type Settings, startReceiver } from './tools.ts';
 
@@ -66,7 +67,8 @@ test('a small body that expands enormously is decompressed in small chunks', asy
   const body = zlib.brotliCompressSync(Buffer.alloc(size, 'a\n'), { params });
   const server = await serve(t, { 'content-encoding': 'br' }, body);
   let [total, largest] = [0, 0];
-  for await (const { length } of (await download(contextOf(t, server.url(), {}))).chunks) {
+  const { chunks } = await download(contextOf(t, server.url(), {}), { detectsFormat: false });
+  for await (const { length } of chunks) {
     total += length;
     largest = Math.max(largest, length);
   }
@@ -154,16 +156,70 @@ test('a job reads a download whose charset switches by escape sequences', async 
   t.deepEqual(place.lines(), ['to 東京']);
 });
 
-test('a download warns if its Link header names a next page', async (t) => {
-  const links: [string | string[], boolean][] = [
-    ['</data?page=2>; rel="next"', true],
-    [['</a>; rel=prev', '</b>; title="x"; REL=Next'], true],
-    ['</b>; rel="last next"', true],
-    ['</a;rel=next>; rel="prev"; title="; rel=next"', false],
-    ['</a>; rel="next-archive"', false],
+test('the link to the next page is found among others', (t) => {
+  const links: [string, string | null][] = [
+    ['</data?page=2>; rel="next"', '/data?page=2'],
+    ['</a>; rel=prev, </b>; title="<x>"; REL=Next', '/b'],
+    ['</b>; rel="last next"', '/b'],
+    ['</a;rel=next>; rel="prev"; title="; rel=next"', null],
+    ['</a>; rel="next-archive"', null],
   ];
-  for (const [link, warns] of links) {
-    const { notes } = await downloaded(t, (await serve(t, { link }, 'a,b\n')).url());
-    t.is(/first page .* Link header/.test(notes.join()), warns, String(link));
-  }
+  for (const [header, target] of links) t.is(nextLinkIn(header), target, header);
+});
+
+/** Serves `pages` at /0, /1 and so on. The last one links to `last`. */
+async function servePages(t: ExecutionContext, pages: readonly string[], last?: string) {
+  const server = await startReceiver(t);
+  server.answer = ({ url }, response) => {
+    const number = Number(url.slice(1));
+    const next = number + 1 < pages.length ? `${number + 1}` : last;
+    const link = next === undefined ? {} : { link: `<${next}>; rel="next"` };
+    response.writeHead(200, { 'content-type': 'application/json', ...link }).end(pages[number]);
+    return null;
+  };
+  return server;
+}
+
+test('the pages of a download become one file, or are refused', async (t) => {
+  const read = async (pages: string[], settings: Settings = {}, last?: string): Promise<string> => {
+    const url = (await servePages(t, pages, last)).url('/0');
+    return (await downloaded(t, url, { detectsFormat: true, ...settings })).text;
+  };
+  t.is(await read(['[]', '[1,"é"]\n', '', '[ ]', '\ufeff[[2]]']), '[1,"é",[2]]\n');
+  t.is(await read(['{"a":1}', '{"a":1}\n']), '{"a":1}\n{"a":1}\n');
+  t.is(await read(['a,b\r\n1,2', 'a,b\r\n3,4\r\n', 'a,b', '5,6']), 'a,b\r\n1,2\n3,4\r\n5,6\n');
+  t.is(await read(['1,2\n', '1,2\n'], { spec: { header: false } }), '1,2\n1,2\n');
+  t.is(await read(['[1]', '[2]'], { options: { followNext: false } }), '[1]');
+  t.is(await read(['[1]', '[]'], {}, '1'), '[1]\n');
+  await t.throwsAsync(read(['a,b\n1,2', 'b,a\n4,3']), { message: /headers differ/ });
+  await t.throwsAsync(read(['[1]', '{"error":1}']), { message: /only some of them are JSON/ });
+  await t.throwsAsync(read(['[1]', '[2]'], {}, '0'), { message: /never end.*followNext=false/s });
+  await t.throwsAsync(read(['[1]'], {}, 'file:///x'), { message: /links from http: to file:/ });
+});
+
+test('a next page at another origin gets no credentials', async (t) => {
+  const other = await servePages(t, ['[3]']);
+  const server = await servePages(t, ['[1]', '[2]'], other.url('/0'));
+  const options = { token: { env: 'TOKEN' }, headers: { 'X-Team': 'a' } };
+  const settings = { options, env: { TOKEN: 'secret' }, detectsFormat: true };
+  t.is((await downloaded(t, server.url('/0'), settings)).text, '[1,2,3]\n');
+  const sent = [...server.requests, ...other.requests].map(({ headers }) => [
+    headers.authorization,
+    headers['x-team'],
+  ]);
+  t.deepEqual(sent, [
+    ['Bearer secret', 'a'],
+    ['Bearer secret', 'a'],
+    [undefined, undefined],
+  ]);
+});
+
+test('a query reads all pages of JSON from a URL without an extension', async (t) => {
+  const [place, server] = [new Place(t), await servePages(t, ['[{"n":1},{"n":2}]', '[{"n":4}]'])];
+  const { stdout } = await place.run(['sql', `SELECT sum(n) AS n FROM '${server.url('/0')}'`]);
+  t.is(stdout, '{"n":7}\n');
+  const json = await serve(t, { 'content-type': 'application/json' }, '{"error":"expired"}');
+  await t.throwsAsync(downloaded(t, json.url('/a.csv'), { detectsFormat: true }), {
+    message: /JSON instead of CSV/,
+  });
 });

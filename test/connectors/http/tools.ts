@@ -56,6 +56,7 @@ export function makeCertificate(dir: string): { readonly cert: string; readonly 
 
 export interface Settings {
   readonly options?: object;
+  readonly detectsFormat?: boolean;
   readonly spec?: Partial<SourceSpec>;
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -76,7 +77,7 @@ export function contextOf(t: ExecutionContext, url: string, { options, spec, env
 
 export async function downloaded(t: ExecutionContext, url: string, settings: Settings = {}) {
   const context = contextOf(t, url, settings);
-  const content = await download(context);
+  const content = await download(context, { detectsFormat: settings.detectsFormat === true });
   const chunks: Uint8Array[] = [];
   for await (const chunk of content.chunks) chunks.push(chunk);
   const text = Buffer.concat(chunks).toString();
