@@ -129,12 +129,13 @@ function readFlags(typed: readonly string[]): Omit<CommandLine, 'positional'> {
   return { words: cli.input, flags: withImplied(flags as Flags), given };
 }
 
-/** `--silent` implies `--quiet`, and `-o` implies `--to`; `output-option.ts` adds the format. */
+/** `--silent` implies `--quiet`, and `-o` and `--to` imply each other. */
 function withImplied(flags: Flags): Flags {
   const { to, quiet, silent } = flags;
-  const output = STDOUT_PATHS.includes(flags.output ?? '') ? '-' : flags.output;
-  if (output !== undefined && to !== undefined)
+  if (flags.output !== undefined && to !== undefined)
     throw fault('USAGE', { problem: '-o and --to both name the output; pass only -o' });
+  const named = flags.output ?? to;
+  const output = STDOUT_PATHS.includes(named ?? '') ? '-' : named;
   return { ...flags, quiet: quiet || silent, ...(output !== undefined && { output, to: output }) };
 }
 

@@ -133,7 +133,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     },
     to: {
       form: '--to FILE',
-      says: 'like -o, but text is never compressed, and is JSON Lines unless you pass --format',
+      says: 'another spelling of -o',
     },
   },
   words: [1, Number.POSITIVE_INFINITY],

@@ -29,7 +29,7 @@ export async function packageFor(
   const own = [data, keyFile, io.env.RAINSTORM_KEY_FILE, passwordFile, passphraseFile, from, to];
   const withheld = own.flatMap((path) => (path ? [resolve(io.cwd, path)] : []));
   const local = await collectPackage(spec, { env: io.env, withheld });
-  for (const text of local.warnings ?? []) await write(io.stderr, `warning: ${visible(text)}\n`);
+  for (const text of local.warnings ?? []) await write(io.stderr, `${visible(text)}\n`);
   return local;
 }
 

@@ -1,12 +1,11 @@
 /**
- * `--to FILE` on a cluster: the job writes a HyDFS file, and the attached client keeps a local copy of it.
+ * `-o FILE` on a cluster: the job writes a HyDFS file, and the attached client keeps a local copy of it.
  *
  * C1  A local file is replaced only with --overwrite, or if it is the beginning of the HyDFS file that the job is about
  *     to continue or replace, as the copy of an earlier run is.
  * C2  Once anything else has changed the local file, it is left alone.
  * C3  The copy of a followed job grows while the job runs. Any other appears when it is complete.
- * C4  A path that cannot be a HyDFS name can only mean the local file, so the command fails if that cannot be written.
- *     For any other name it warns, because the results are where earlier releases have put them.
+ * C4  The command fails if the local file cannot be written.
  * C5  The copy gets the creation time of the HyDFS file. By that, `fs get` knows that it may replace it, so a script
  *     that fetches the results after the run still works.
  */
@@ -35,14 +34,14 @@ import {
   withSinks,
 } from '../job/index.ts';
 import { visible } from './format/index.ts';
-import { type Io, inform, write } from './io.ts';
+import { type Io, inform } from './io.ts';
 import type { Flags } from './options.ts';
 
 const LOOK_MS = 250;
 const PIECE_BYTES = 8 * 1024 * 1024;
 
 export interface CopyNames {
-  /** The value of --to. */
+  /** The value of -o. */
   readonly to: string;
   /** The HyDFS file. */
   readonly name: string;
@@ -92,7 +91,6 @@ export class LocalCopy {
   #stamp: string | null = null;
   /** How much of which HyDFS file the local file has. */
   #copied: Pick<FileInfo, 'createdAt' | 'length'> | null = null;
-  #isGivenUp = false;
   #following: { readonly stop: AbortController; readonly ended: Promise<void> } | null = null;
 
   constructor(options: LocalCopyOptions) {
@@ -118,7 +116,7 @@ export class LocalCopy {
   start(service: Service, broken: (error: unknown) => void): void {
     const stop = new AbortController();
     const follow = async (): Promise<void> => {
-      while (!stop.signal.aborted && !this.#isGivenUp) {
+      while (!stop.signal.aborted) {
         await this.#guarded(() => this.#update(service));
         await sleep(this.#options.io.clock, LOOK_MS, stop.signal);
       }
@@ -144,8 +142,8 @@ export class LocalCopy {
       });
     }
     const text =
-      this.#isGivenUp || this.#copied === null
-        ? `warning: the results are written to the HyDFS file ${name}, but not to the local file ${to}; fetch them with \`${fetch}\``
+      this.#copied === null
+        ? `the results are written to the HyDFS file ${name}, but not to the local file ${to}; fetch them with \`${fetch}\``
         : `copied ${isComplete ? 'the results' : 'the results so far'} from the HyDFS file ${name} to the local file ${to}`;
     await inform(io, visible(text));
   }
@@ -212,20 +210,11 @@ export class LocalCopy {
     return fault('DESTINATION_UNWRITABLE', { destination: this.#path, reason }, cause);
   }
 
-  /** Runs `work` unless the copy was given up. A local problem gives it up (C4). */
+  /** @throws DESTINATION_UNWRITABLE for an error of the local file system (C4) */
   async #guarded(work: () => Promise<unknown>): Promise<void> {
-    if (this.#isGivenUp) return;
-    const { io, name, to } = this.#options;
-    try {
-      await work();
-    } catch (error) {
-      const problem = isFault(error) ? error : this.#unwritable(reasonOf(error), error);
-      const isLocal =
-        isFault(problem, 'DESTINATION_UNWRITABLE') || isFault(problem, 'DESTINATION_OCCUPIED');
-      if (!isLocal || name !== to) throw problem;
-      this.#isGivenUp = true;
-      await write(io.stderr, `warning: no local copy is made: ${visible(reasonOf(problem))}\n`);
-    }
+    await work().catch((error: unknown) => {
+      throw isFault(error) ? error : this.#unwritable(reasonOf(error), error);
+    });
   }
 }
 

@@ -1,7 +1,4 @@
-/**
- * Translates `-o FILE` into `--to FILE` with the format that the name implies. So `-o a.csv` and
- * `--to a.csv --format csv` are the same job, and either resumes the other.
- */
+/** Chooses the format of `-o FILE`, or `--to FILE`, by its name and the other options. */
 import { remediesForSinkOptions } from '../connectors/index.ts';
 import { fault } from '../core/index.ts';
 import {
@@ -12,6 +9,7 @@ import {
   namesFiles,
   namesLocalFolder,
   OUTPUT_NAMES,
+  promisesOtherFormat,
   refuseDatabaseName,
   type TextOptions,
   urlScheme,
@@ -25,7 +23,6 @@ export type OutputFlags = Partial<
   Pick<
     Flags,
     | 'output'
-    | 'to'
     | 'format'
     | 'columns'
     | 'spreadsheet'
@@ -95,7 +92,7 @@ function dialectOption({ header, delimiter }: OutputFlags): string | null {
 
 function formattedOutput(flags: OutputFlags): ChosenOutput {
   if (isTableFormat(flags.format)) {
-    const to = flags.output ?? flags.to;
+    const to = flags.output;
     if (flags.spark === undefined && isPipe(to ?? '-')) return { to, format: 'json' };
     const problem = `--format ${flags.format} applies only to stdout, without --spark; leave out -o, and end the command with > FILE`;
     throw fault('USAGE', { problem });
@@ -116,7 +113,7 @@ function namedOutput(flags: OutputFlags): ChosenOutput {
   const { output: to } = flags;
   // On Spark, every output is a folder, whatever its scheme.
   if (to === undefined || isPipe(to) || !(flags.spark || namesFiles(to)))
-    return { to: to ?? flags.to, format: flags.format };
+    return { to, format: flags.format };
   if (to === '/dev/null')
     throw refusal(to, 'it is not a regular file; leave out -o, and redirect stdout there');
   const misplaced = misplacedOptions(to);
@@ -127,7 +124,7 @@ function namedOutput(flags: OutputFlags): ChosenOutput {
   if (flags.format === undefined) checkImplied(to, implied, flags);
   const wantsCsv = (csvOption(flags) ?? dialectOption(flags)) !== null;
   const isCsv = implied === 'csv' || (implied === 'text' && wantsCsv);
-  // Otherwise --to would choose the same format.
+  // Otherwise `streamJob` chooses the same format.
   const needsFormat = isCsv || compression !== undefined;
   const named = implied === 'text' ? (isCsv ? 'csv' : 'json') : implied;
   const format = flags.format ?? (needsFormat ? named : undefined);
@@ -140,11 +137,14 @@ function namedOutput(flags: OutputFlags): ChosenOutput {
 
 function checkImplied(to: string, implied: string | undefined, flags: OutputFlags): void {
   const isFolder = flags.spark !== undefined || namesLocalFolder(to) || urlScheme(to) !== null;
-  if (implied === undefined && !isFolder) {
+  if (implied === undefined && !isFolder && promisesOtherFormat(to)) {
     refuseDatabaseName(to);
     if (/\.md$/i.test(to))
       throw refusal(to, `Markdown is only printed; use --format markdown > ${to}`);
-    throw refusal(to, `its name implies no output format; use ${OUTPUT_NAMES}, or pass --format`);
+    throw refusal(
+      to,
+      `its name implies no output format that RainStorm writes; use ${OUTPUT_NAMES}, or pass --format`,
+    );
   }
   const option = csvOption(flags);
   if (implied === 'json' && option !== null) {

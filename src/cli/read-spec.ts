@@ -32,7 +32,7 @@ import { remedyForScriptOption } from './other-spellings.ts';
 import { chosenOutput, isTableFormat } from './output-option.ts';
 import { queryJob } from './query-job.ts';
 import { readSchema } from './schema-files.ts';
-import { outputNameWarning, streamJob } from './stream-job.ts';
+import { streamJob } from './stream-job.ts';
 
 /** Names that a job file is never given. */
 const DATA_FILE = /\.(?:csv|tsv|jsonl|ndjson|log|gz|zst)$/i;
@@ -94,7 +94,7 @@ async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   refuseQueryOptions(line);
   if (job.endsWith('.py')) {
     refuseOptionAsData(line, io);
-    const spec = streamJob({
+    return streamJob({
       script: job,
       data,
       ...chosenOutput(line.flags),
@@ -105,7 +105,6 @@ async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
       follow,
       cwd: io.cwd,
     });
-    return warnOfName(spec, line, io);
   }
   refuseScriptArguments(line, io);
   const path = resolve(io.cwd, job);
@@ -173,20 +172,13 @@ function refuseScriptArguments(line: CommandLine, io: Io): void {
   }
 }
 
-function writtenQuery(line: CommandLine, io: Io): Promise<JobSpec> {
+function writtenQuery(line: CommandLine, io: Io): JobSpec {
   const [command, word, ...data] = line.words;
   const isThere = isQuery(word) && existsSync(resolve(io.cwd, word));
   const isFile = command !== 'sql' || isThere || SQL_FILE_NAME.test(word);
   if (isFile && !isThere) throw fault('USAGE', { problem: noFile(word, io.cwd) });
   const query = isFile ? { file: word } : { text: word };
-  return warnOfName(queryJob({ query, data, flags: line.flags, cwd: io.cwd }), line, io);
-}
-
-async function warnOfName(spec: JobSpec, { flags }: CommandLine, io: Io): Promise<JobSpec> {
-  const hasFormat = flags.format !== undefined || flags.output !== undefined;
-  const warning = hasFormat ? null : outputNameWarning(spec);
-  if (warning !== null) await write(io.stderr, `${warning}\n`);
-  return spec;
+  return queryJob({ query, data, flags: line.flags, cwd: io.cwd });
 }
 
 /** The message for a missing file, with a similar name from its folder, or else with `remedy`. */

@@ -13,7 +13,6 @@ import {
   type JobSpec,
   locationKey,
   nameFrom,
-  namesFiles,
   namesPlugin,
   OUTPUT_NAMES,
   parseLocation,
@@ -145,19 +144,6 @@ function parseTypes(list: string): Record<string, string> {
     throw fault('USAGE', { problem });
   });
   return Object.fromEntries(types);
-}
-
-/** For a job without --format: a warning if its output name suggests another text format. */
-export function outputNameWarning(spec: JobSpec): string | null {
-  const [sink] = sinkSpecs(spec);
-  if (!namesFiles(sink.file)) return null;
-  const isJson = sink.format !== 'csv';
-  if (isJson && /\.csv$/i.test(sink.file)) {
-    return `warning: ${sink.file} will contain JSON Lines; pass --format csv to write CSV, or use -o instead of --to`;
-  }
-  if (!isJson && /\.tsv$/i.test(sink.file)) return null; // `checkTextOptions` warns of that
-  if (!/\.(tsv|tab|psv|xml|html?|ya?ml|toml|sql)$/i.test(sink.file)) return null;
-  return `warning: ${sink.file} will contain ${isJson ? 'JSON Lines' : 'CSV'}; use -o with ${OUTPUT_NAMES}`;
 }
 
 /**

@@ -347,6 +347,7 @@ export {
   namesFiles,
   namesLocalFolder,
   OUTPUT_NAMES,
+  promisesOtherFormat,
   refuseDatabaseName,
   refuseForeignName,
   STDOUT_PATHS,

@@ -41,6 +41,7 @@ const COMPRESSIONS = new Map<string, SinkCompression>([
 
 const OTHER_COMPRESSIONS = ['bz2', 'xz', 'lz4', 'lzma', 'lz', 'br', 'snappy'];
 const ARCHIVES = ['zip', 'tar', 'tgz', 'tbz2', 'txz', '7z', 'rar'];
+const OTHER_TEXT_NAME = /\.(?:tab|psv|xml|html?|ya?ml|toml|sql|md)$/i;
 const DATABASE_NAME = /\.(?:db|sqlite)3?$/i;
 
 const EXTENSIONS: Readonly<Record<string, string>> = {
@@ -100,6 +101,11 @@ export function refuseForeignName(file: string, alternative: string): void {
   refuseDatabaseName(file);
   const kind = foreignFormat(file);
   if (kind !== null) throw fault('DESTINATION_FORMAT', { destination: file, kind, alternative });
+}
+
+/** Whether JSON Lines would not be what the name of `file` leads a reader to expect. */
+export function promisesOtherFormat(file: string): boolean {
+  return foreignFormat(file) !== null || OTHER_TEXT_NAME.test(file);
 }
 
 /** What the name of `file` promises, such as 'a Parquet file'; null if text may have that name. */

@@ -72,6 +72,7 @@ const storedSink = sink.extend({
   compression: z.enum(SINK_COMPRESSIONS).optional(),
   delimiter: z.string().length(1).optional(),
   parquetCodec: z.enum(PARQUET_CODECS).optional(),
+  isUncompressed: z.literal(true).optional(),
   omitsHeader: z.literal(true).optional(),
   sourceTypes: z.record(z.string(), z.string()).optional(),
   infersNested: z.boolean().optional(),

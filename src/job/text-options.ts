@@ -13,6 +13,8 @@ export interface TextOptions {
   readonly parquetCodec?: ParquetCodec | undefined;
   /** Of a whole text file. */
   readonly compression?: SinkCompression | undefined;
+  /** The user has chosen no compression, although the name implies one. */
+  readonly isUncompressed?: true | undefined;
   /** With `csv`: one ASCII character. Default: a comma. */
   readonly delimiter?: string | undefined;
   /** With `csv`: the file has no header row. */

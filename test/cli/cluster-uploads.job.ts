@@ -106,10 +106,9 @@ test.serial(
 
     place.write('upper.txt', 'own\n');
     t.is((await place.run(there('fs', 'get', 'upper.txt'))).code, 2);
-    t.regex(
-      await place.done(t, words),
-      /not to the local file upper\.txt; fetch them with `rainstorm fs get upper\.txt FILE/,
-    );
+    const refused = await place.run(words);
+    t.regex(refused.stderr, /upper\.txt already exists/);
+    t.is(refused.code, 2);
     const path = there('run', 'upper.py', '--to', place.path('upper.txt'));
     t.regex((await place.run(path)).stderr, /upper\.txt already exists/);
     t.is(place.text('upper.txt'), 'own\n');

@@ -14,7 +14,7 @@ function jobOf(options: string): JobSpec {
   return queryJob({ query: { text: 'SELECT 1' }, data: [], flags, cwd: '/' });
 }
 
-test('-o takes the format and the compression from the name, and --to does not', (t) => {
+test('-o takes the format and the compression from the name', (t) => {
   const formats = {
     '-o a.csv': 'csv',
     '-o=A.CSV.GZ': 'csv, gzip',
@@ -40,21 +40,31 @@ test('-o takes the format and the compression from the name, and --to does not',
     '-o s3://lake/a.csv.gz?again=append': 'csv, gzip',
     '-o s3://lake.csv/': 'value',
     '-o kafka://broker/orders.csv': 'value',
-    '--to a.csv': 'value',
-    '--to a.csv.gz --format csv': 'csv',
+    '-o out': 'value',
+    '--to a.csv': 'csv',
+    '--to a.csv.gz --format csv': 'csv, gzip',
   };
   for (const [options, format] of Object.entries(formats))
     t.is(describeFormat(jobOf(options).sink), format, options);
   t.is(chosenOutput({ output: 'hdfs:///a.csv', spark: 'local' }).format, 'csv');
 });
 
-test('-o and --to are the same job if they write the same bytes', (t) => {
+test('-o and --to are the same job', (t) => {
   t.deepEqual(jobOf('-o a.csv'), jobOf('--to a.csv --format csv'));
-  const files = ['a.jsonl', 'a.txt', 'a.parquet', 'a.parquet/', 'a/', 's3://lake/a/'];
+  const files = [
+    'a.csv',
+    'a.tsv.gz',
+    'a',
+    'a.jsonl',
+    'a.txt',
+    'a.parquet',
+    'a.parquet/',
+    'a/',
+    's3://lake/a/',
+  ];
   const others = ['sqlite:shop.db/a', 'postgres://db/shop/a', 'kafka://broker/a', 'http://host/a'];
   for (const name of [...files, ...others]) t.deepEqual(jobOf(`-o ${name}`), jobOf(`--to ${name}`));
   t.deepEqual(jobOf('-o /dev/stdout'), jobOf('--to -'));
-  t.not(jobOf('-o a.csv.gz').name, jobOf('--to a.csv.gz --format csv').name);
 });
 
 test('a refused output names the right spelling', (t) => {
@@ -65,7 +75,7 @@ test('a refused output names the right spelling', (t) => {
     '-o a.jsonl --columns a': /--columns does not apply/,
     '-o shop.db': /sqlite:shop\.db\/results/,
     '--to shop.db': /sqlite:shop\.db\/results/,
-    '--to a.csv.gz': /use -o/,
+    '--to a.xml': /implies no output format/,
     '-o a.csv --to b.csv': /both name the output/,
     '-o a.csv?again=append': /-o 'a\.csv\/\?again=append'/,
     '-o a.csv?again=append --format csv': /takes no options/,
@@ -88,16 +98,14 @@ test('a refused output names the right spelling', (t) => {
     t.throws(() => jobOf(options), { message }, options);
 });
 
-test('a released spelling gets a warning if its name misleads', (t) => {
-  const warningsOf = (options: string): string => {
-    const job = jobOf(options);
-    return checkTextOptions({ ...job, stages: [{ ...job.stages[0], protocol: 'batch' }] }).join();
-  };
-  t.regex(warningsOf('--to a.jsonl?again=append'), /^warning: .*takes no options/);
-  t.regex(warningsOf('--to a.tsv --format csv'), /^warning: .*commas instead of tabs/);
-  t.regex(warningsOf('--to a.zip --format csv'), /^warning: .*not be compressed with zip/);
-  for (const name of ['a.tsv', 'why?.csv', 'a.tsv/?again=append'])
-    t.is(warningsOf(`-o ${name}`), '');
+test('a sink that would not be what its name says is refused', (t) => {
+  const job = jobOf('-o a.csv');
+  const check = (file: string) => () => checkTextOptions({ ...job, sink: { ...job.sink, file } });
+  t.throws(check('a.csv?again=append'), { message: /takes no options/ });
+  t.throws(check('a.zip'), { message: /does not write \.zip/ });
+  t.throws(check('a.csv.gz'), { message: /not compressed with gzip/ });
+  for (const name of ['a.tsv', 'why?.csv', 'a.tsv/?again=append', 'a.csv.gz --compression none'])
+    t.notThrows(() => checkTextOptions(jobOf(`-o ${name}`)));
 });
 
 test('-o is left alone among the arguments of a script', (t) => {
@@ -105,7 +113,7 @@ test('-o is left alone among the arguments of a script', (t) => {
   t.is(readCommandLine(['run', 'job.py', '--', '-o']).words.at(-1), '-o');
 });
 
-test('a declared sink follows its options and its name, unless a release wrote it otherwise', (t) => {
+test('a declared sink follows its options and its name', (t) => {
   const cases: [string, Options, string][] = [
     ['a.csv.gz', {}, 'csv, gzip'],
     ['a.tsv', {}, 'csv, delimiter "\\t"'],
@@ -116,10 +124,11 @@ test('a declared sink follows its options and its name, unless a release wrote i
     ['a.parquet', { compression: 'snappy' }, 'parquet'],
     ['a.parquet', { compression: 'zstd' }, 'parquet, zstd'],
     ['a.parquet', { compression: 'none' }, 'parquet, uncompressed'],
-    ['a.csv.gz', { format: 'csv' }, 'csv'],
-    ['a.tsv', { columns: ['a'] }, 'csv'],
-    ['a.csv/', {}, 'value'],
-    ['s3://lake/a.csv.gz', {}, 'value'],
+    ['a.csv.gz', { format: 'csv' }, 'csv, gzip'],
+    ['a.tsv', { columns: ['a'] }, 'csv, delimiter "\\t"'],
+    ['a.csv/', {}, 'csv'],
+    ['s3://lake/a.csv.gz', {}, 'csv, gzip'],
+    ['sqlite:a.db/t', { columns: ['a'] }, 'value'],
   ];
   for (const [file, options, format] of cases)
     t.is(describeFormat(declaredFormat(file, options)), format, file);

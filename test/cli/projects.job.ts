@@ -211,7 +211,7 @@ test('a cluster job fails if it looks for a file that was not uploaded', async (
   t.deepEqual(resultOf(t, await run(harmless)), [['fees/a.txt'], 1, [], [], false, 1]);
 });
 
-test('without [tool.rainstorm], a left-out file or variable only causes a warning', async (t) => {
+test('a left-out file or variable fails a job without a project too', async (t) => {
   const cwd = folderWith(t, {
     '.overrides': '',
     'optional.py': job(
@@ -220,9 +220,11 @@ test('without [tool.rainstorm], a left-out file or variable only causes a warnin
     ),
   });
   const ended = await onCluster(cwd, ['run', 'optional.py', 'in.txt'], { ZONE: 'a' });
-  t.deepEqual(resultOf(t, ended), ['none', false]);
-  t.regex(ended.stderr, /warning: .*reads the environment variable ZONE/);
-  t.regex(ended.stderr, /warning: .*looks for .overrides, which was not uploaded/);
+  t.not(ended.code, 0);
+  t.regex(ended.stderr, /reads the environment variable ZONE/);
+  const passed = await onCluster(cwd, ['run', 'optional.py', 'in.txt', '--env', 'ZONE=a']);
+  t.not(passed.code, 0);
+  t.regex(passed.stderr, /looks for .overrides, which was not uploaded/);
 });
 
 const OPTIONS = `import argparse

@@ -15,7 +15,7 @@ test('a job is named after its query and options, but not its number of threads'
   t.is(jobOf('SELECT 1', { tasks: 2 }).name, name);
   const others = [
     jobOf('SELECT 2'),
-    jobOf('SELECT 1', { to: 'a' }),
+    jobOf('SELECT 1', { output: 'a' }),
     jobOf('SELECT 1', { follow: true }),
   ];
   t.is(new Set([name, ...others.map((job) => job.name)]).size, 4);

@@ -1,6 +1,6 @@
 /** Mistakes in the words of `rainstorm run FILE.py DATA... --to FILE`. */
 import test from 'ava';
-import { outputNameWarning, streamJob } from '../../src/cli/stream-job.ts';
+import { streamJob } from '../../src/cli/stream-job.ts';
 
 const mistakes = [
   [['a.csv'], './a.csv', 'DESTINATION_IS_SOURCE', /a\.csv is both an input and the output file;/],
@@ -37,13 +37,6 @@ test('a name that promises another file format is refused unless --format is giv
     t.is(streamJob({ ...job, to, format: 'json' }).sink.file, to);
   }
   for (const to of ['db', 'o.db/out', 'o.gz.txt']) t.is(streamJob({ ...job, to }).sink.file, to);
-});
-
-test('a name that suggests another text format gets a warning', (t) => {
-  const warningFor = (to: string) => outputNameWarning(streamJob({ ...job, to }));
-  t.regex(warningFor('o.csv') ?? '', /o\.csv will contain JSON Lines; pass --format csv/);
-  t.regex(warningFor('o.tsv') ?? '', /o\.tsv will contain JSON Lines/);
-  t.is(warningFor('o.jsonl'), null);
 });
 
 test('--spreadsheet implies CSV', (t) => {

@@ -54,10 +54,10 @@ test.serial("COPY takes DuckDB's options, and warns of a misleading name", async
     COPY v TO 'parts/' (FORMAT csv, COMPRESSION ZSTD);
     COPY v TO 'plain.csv.gz' (FORMAT csv);`;
   const stderr = await place.done(t, ['sql', script, '--silent']);
-  t.regex(stderr, /^warning: plain\.csv\.gz will not be compressed with gzip.*\n$/);
+  t.is(stderr, '');
   t.is(place.text('bare.txt'), '1|"x|y"\n');
   t.is(gunzip(place, 'tabs.csv.gz'), 'a\tb\n1\tx|y\n');
-  t.is(place.text('plain.csv.gz'), 'a,b\n1,x|y\n');
+  t.is(gunzip(place, 'plain.csv.gz'), 'a,b\n1,x|y\n');
   const part = readdirSync(place.path('parts')).find((name) => name.endsWith('.csv.zst'));
   t.is(zstdDecompressSync(place.bytes(`parts/${part}`)).toString(), 'a,b\n1,x|y\n');
 });

@@ -221,12 +221,9 @@ rows.run()
 `,
   );
   const run = ['run', 'sums.py', 'in.csv', '--to', 'out.csv'];
-  t.regex(
-    await place.done(t, run),
-    /^warning: out\.csv will contain JSON Lines; pass --format csv to write CSV, or use -o/m,
-  );
+  await place.done(t, [...run, '--format', 'json']);
   t.deepEqual(JSON.parse(place.text('out.csv').split('\n')[0]), { k: 'b', sums: 4 });
-  await place.done(t, [...run, '--format', 'csv']);
+  await place.done(t, run);
   t.is(place.text('out.csv'), 'k,sums\nb,4\n"a, c",2\n');
   t.regex((await place.run(['verify', 'sums'])).stdout, /PROVED/);
   const stages = [{ name: 'sums', type: 'aggregate', run: 'sums.py' }];

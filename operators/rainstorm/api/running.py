@@ -61,8 +61,8 @@ def declare(node: Node) -> None:
         from . import cells
 
         cells.add_sink(node, cells.run_of(frame))
-    elif isinstance(node, Sink) and is_main:
-        unused.warn_at_exit('nothing was written, because the program never called run(); add rainstorm.run()')
+    elif isinstance(node, Sink) and top is not None and is_main:
+        unused.expect_run(top)
 
 
 def note_collected(graph: Graph) -> None:

@@ -37,7 +37,7 @@ LOG_BYTES_MAX = 1 << 20
 # The options that say where a job is; `jobs`, `stop` and `attach` need them too.
 _PLACE = ('data', 'cluster', 'key_file')
 _ACCEPTED = re.compile(r'^job .+ \(([0-9a-f]{8})\) (?:starts|resumed|is already running|has already finished)', re.M)
-_NOT_COPIED = re.compile(r'^warning: the results are written to the HyDFS file ', re.M)
+_NOT_COPIED = re.compile(r'^the results are written to the HyDFS file ', re.M)
 _WARNING = re.compile(r'^warning: (.+)', re.M)
 _ERROR = re.compile(r'^rainstorm: ', re.M)
 
@@ -237,7 +237,7 @@ class Job:
         path = os.path.join(self._folder, to)
         is_csv = self._options.get('columns') or self._options.get('spreadsheet')
         form = self._options.get('format') or ('parquet' if to.endswith('.parquet') else 'csv' if is_csv else 'json')
-        if self._options.get('output'):
+        if to != '-':
             form = named_form(to, self._options.get('format')) or form
         if to == '-' and self._has_stdout():
             self._command.stdout.seek(0)

@@ -16,26 +16,48 @@ if TYPE_CHECKING:
 _END_OF_IMPORT = {'CACHE', 'EXTENDED_ARG', 'IMPORT_FROM', 'IMPORT_STAR', 'CALL_INTRINSIC_1', 'STORE_NAME', 'POP_TOP'}
 _END_OF_FILE = {'LOAD_CONST', 'NOP', 'RETURN_CONST', 'RETURN_VALUE'}
 
-_pending: list[str | None] = []  # the first reason to warn, and None once a stream has been used
+_USAGE_ERROR = 2
+
+_pending: list[str | FrameType | None] = []  # the first thing to report, and None once a stream has been used
 
 
 def note_use() -> None:
     _pending.append(None)
 
 
-def warn_at_exit(message: str) -> None:
+def expect_run(main: FrameType) -> None:
+    """The main program, whose top level is `main`, has declared a sink. It fails if it ends without running it."""
+    _report_at_exit(main)
+
+
+def _report_at_exit(subject: str | FrameType) -> None:
     if not _pending and not IS_STARTED:
         import atexit
 
-        atexit.register(_warn)
-        _pending.append(message)
+        atexit.register(_report)
+        _pending.append(subject)
 
 
-def _warn() -> None:
+def _report() -> None:
     """Tests import jobs for their functions, and an exception has its own report."""
     is_test = 'unittest' in sys.modules or 'pytest' in sys.modules
-    if None not in _pending and not (is_test or hasattr(sys, 'last_value') or hasattr(sys, 'ps1')):
-        print(f'warning: {_pending[0]}', file=sys.stderr)
+    subject = _pending[0]
+    if subject is None or None in _pending or is_test or hasattr(sys, 'last_value') or hasattr(sys, 'ps1'):
+        return
+    if isinstance(subject, str):
+        print(f'warning: {subject}', file=sys.stderr)
+    elif _has_returned(subject):
+        print('nothing was written, because the program never called run(); add rainstorm.run()', file=sys.stderr)
+        sys.stdout.flush()
+        sys.stderr.flush()
+        os._exit(_USAGE_ERROR)  # an exit handler has no other way to set the code
+
+
+def _has_returned(frame: FrameType) -> bool:
+    """False if it was left by `sys.exit()`, as after `--help`. The program has then chosen its exit code."""
+    from opcode import opname
+
+    return opname[frame.f_code.co_code[frame.f_lasti]].startswith('RETURN_')
 
 
 def skipped_run(importing: FrameType) -> None:
@@ -49,7 +71,7 @@ def skipped_run(importing: FrameType) -> None:
     )
     if not ipython_shell() and None not in _pending and _ends_after_import(importing.f_back):
         sys.exit(message)
-    warn_at_exit(message)
+    _report_at_exit(message)
 
 
 def _ends_after_import(frame: FrameType | None) -> bool:

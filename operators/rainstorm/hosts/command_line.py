@@ -6,7 +6,6 @@ import os
 import sys
 
 from .._encoding import Unreadable
-from .._warnings import warn
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -15,6 +14,7 @@ if TYPE_CHECKING:
     from ..graph.graph import Graph
 
 STDIN = '-'
+USAGE_ERROR = 2
 _OUTPUT_OPTIONS = ('-o', '--output')
 
 
@@ -23,19 +23,21 @@ def apply_command_line(graph: Graph, files: Sequence[str]) -> Sequence[str]:
     words = take_limit(graph, sys.argv[1:])
     if not files and any(source.path is None for source in graph.sources):
         return _only_files(_without_output(graph, words))
-    warn_of_ignored_output(graph)
+    refuse_ignored_output(graph)
     if files or _has_parser() or _first_option(words):
         return files
     paths = _paths_of(graph)
     return [word for word in words if not any(word == path if os.path.isfile(word) else word in path for path in paths)]
 
 
-def warn_of_ignored_output(graph: Graph) -> None:
+def refuse_ignored_output(graph: Graph) -> None:
     """For a program that names its own input. It may also have read the option itself."""
     output, _ = _split_output(sys.argv[1:])
     if output is not None and not _has_parser() and not any(output in path for path in _paths_of(graph)):
-        problem = '-o is ignored in a program that names its own input'
-        warn('output', f'{problem}; write run(output=...), or end with run() and use `rainstorm run {sys.argv[0]}`')
+        problem = '-o does not apply to a program that names its own input'
+        remedy = f'write run(output=...), or end with run() and use `rainstorm run {sys.argv[0]}`'
+        print(f'{problem}; {remedy}', file=sys.stderr)
+        sys.exit(USAGE_ERROR)
 
 
 def take_limit(graph: Graph, words: list[str]) -> list[str]:
@@ -53,7 +55,7 @@ def take_limit(graph: Graph, words: list[str]) -> list[str]:
 
 
 def _has_parser() -> bool:
-    return any(parser in sys.modules for parser in ('argparse', 'click', 'optparse'))
+    return any(parser in sys.modules for parser in ('argparse', 'click', 'docopt', 'getopt', 'optparse'))
 
 
 def _paths_of(graph: Graph) -> list[str]:

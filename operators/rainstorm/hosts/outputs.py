@@ -25,7 +25,8 @@ if TYPE_CHECKING:
     from .latest import LatestLines
 
 OTHER_EXTENSIONS = ('.gz', '.zst', '.bz2', '.xz', '.zip', '.xlsx', '.tsv', '.parq', '.pq')
-TEXT_EXTENSIONS = ('', '.csv', '.jsonl', '.ndjson', '.json', '.txt', '.log')
+JSON_EXTENSIONS = ('.jsonl', '.ndjson', '.json')
+TEXT_EXTENSIONS = ('', '.csv', *JSON_EXTENSIONS, '.txt', '.log')
 GZIP_NAMES = ('.csv.gz', '.jsonl.gz', '.ndjson.gz', '.json.gz', '.txt.gz', '.log.gz')
 GZIP_LEVEL = 6  # as in the engine
 
@@ -35,7 +36,7 @@ def is_plain_file(sink: Sink) -> bool:
     path = sink.path or ''
     if needs_engine(path) or path.partition('?')[0].endswith('/'):
         return False
-    if 'format' not in sink.options and _extension(sink) in OTHER_EXTENSIONS:
+    if _extension(sink) in OTHER_EXTENSIONS:
         return False
     is_from_to = sink in sink.inputs[0].readers  # which has always written JSON Lines under a name such as shop.db
     if not is_from_to and _extension(sink) not in TEXT_EXTENSIONS:
@@ -45,7 +46,7 @@ def is_plain_file(sink: Sink) -> bool:
 
 
 def _is_compressed(sink: Sink) -> bool:
-    return (sink.path or '').lower().endswith(GZIP_NAMES) and sink.options.keys().isdisjoint(('format', 'columns'))
+    return (sink.path or '').lower().endswith(GZIP_NAMES)
 
 
 def _extension(sink: Sink) -> str:
@@ -54,7 +55,8 @@ def _extension(sink: Sink) -> str:
 
 
 def _format_of(sink: Sink) -> str:
-    implied = 'csv' if _extension(sink) == '.csv' or sink.options.get('columns') else 'json'
+    has_csv_columns = sink.options.get('columns') and _extension(sink) not in JSON_EXTENSIONS
+    implied = 'csv' if _extension(sink) == '.csv' or has_csv_columns else 'json'
     return sink.options.get('format') or implied
 
 

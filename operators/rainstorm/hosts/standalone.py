@@ -24,7 +24,7 @@ from ..runtime.context import Context, Input, RetryUnsafeError, UnsupportedError
 from ..runtime.runner import Runner
 from ..runtime.sinks import LineSink, ListSink
 from . import YOUNG_OBJECTS
-from .command_line import STDIN, apply_command_line, take_limit, warn_of_ignored_output
+from .command_line import STDIN, apply_command_line, refuse_ignored_output, take_limit
 from .feeder import feed
 from .inputs import OPEN_FILES_MAX, files_of, is_url, needs_engine, needs_job, read_file, read_stdin
 
@@ -85,7 +85,7 @@ def run_embedded(graph: Graph, files: Sequence[str]) -> None:
         files = apply_command_line(graph, files)
     else:
         take_limit(graph, sys.argv[1:])
-        warn_of_ignored_output(graph)
+        refuse_ignored_output(graph)
     thresholds = gc.get_threshold()
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
     try:

@@ -4,7 +4,6 @@ RAINSTORM_IMPORT_PATH  the project's folders; they follow the standard library a
 RAINSTORM_OMITTED      on a cluster, as JSON: the folder of the job's files, and the files that were not uploaded
 RAINSTORM_PACKAGE      the package that holds the job file, for its relative imports
 RAINSTORM_UNPASSED     on a cluster, the variables that were set where the job was submitted
-RAINSTORM_STRICT       on a cluster, set if using such a file or variable fails the job; otherwise it only warns
 RAINSTORM_UNINSTALLED  on a cluster, the warning that the project's dependencies could not be installed
 """
 
@@ -15,7 +14,6 @@ import sys
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
     from types import FrameType
     from typing import Any, NoReturn
 
@@ -64,18 +62,11 @@ def fail(reason: str) -> NoReturn:
         os._exit(1)
 
 
-def warn(reason: str) -> None:
-    """The job may not need what it has looked for, as with an optional setting."""
-    from rainstorm import _warnings
-
-    _warnings.warn(reason, f'the job may give other results than a local run: {reason}')
-
-
-def watch_variables(unpassed: set[str], report: Callable[[str], None]) -> None:
+def watch_variables(unpassed: set[str]) -> None:
     class Environment(type(os.environ)):  # type: ignore[misc]
         def __getitem__(self, name: str) -> Any:
             if name in unpassed and is_read_by_job(name, sys._getframe(1)):
-                report(
+                fail(
                     f'it reads the environment variable {name}, which is set where the job was submitted but does '
                     f'not reach the cluster; pass --env {name}=VALUE, or --env {name} to read it on each node, '
                     'or unset it'
@@ -118,14 +109,13 @@ if __name__ == 'sitecustomize':
         add_import_folders(folders.split(os.pathsep))
     if package := os.environ.pop('RAINSTORM_PACKAGE', None):
         sys.modules['__main__'].__package__ = package
-    report = fail if os.environ.pop('RAINSTORM_STRICT', None) else warn
     if omitted := os.environ.pop('RAINSTORM_OMITTED', None):
         import json
 
         top, places = json.loads(omitted)
-        __import__('rainstorm_omitted').watch(top, places, is_library, report)
+        __import__('rainstorm_omitted').watch(top, places, is_library, fail)
     if names := os.environ.pop('RAINSTORM_UNPASSED', None):
-        watch_variables(set(names.split()).difference(os.environ), report)
+        watch_variables(set(names.split()).difference(os.environ))
     run_hidden_sitecustomize()
     if warning := os.environ.get('RAINSTORM_UNINSTALLED'):
         explain_failures(warning)

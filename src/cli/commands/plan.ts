@@ -349,7 +349,7 @@ you can edit and commit. See \`rainstorm help schema-files\`.`,
   optionTexts: {
     to: {
       form: '--to FILE',
-      says: 'like -o, but text is never compressed, and is JSON Lines unless you pass --format',
+      says: 'another spelling of -o',
     },
   },
   words: [1, Number.POSITIVE_INFINITY],

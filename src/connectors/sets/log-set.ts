@@ -347,11 +347,11 @@ export class LogSet implements Source {
     const wall = this.#clock.wall();
     await this.#findNew();
     const logs = this.#list.logs.filter(({ isRotated }) => !isRotated);
-    const found = await Array.fromAsync(
-      mapConcurrent(each(logs), LOOKS_AT_ONCE, async (log) => {
-        return { log, place: this.#placeOf(log.number).place, file: await logFileAt(log.path) };
-      }),
-    );
+    const looks = mapConcurrent(each(logs), LOOKS_AT_ONCE, async (log) => {
+      return { log, place: this.#placeOf(log.number).place, file: await logFileAt(log.path) };
+    });
+    const found: LookedLog[] = [];
+    for await (const looked of looks) found.push(looked);
     await this.#followRenames(found);
     const added = this.#list.logs.slice(this.#reported).filter(({ isRotated }) => !isRotated);
     this.#reported = this.#list.logs.length;

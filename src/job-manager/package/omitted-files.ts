@@ -1,6 +1,6 @@
 /**
  * Files that a local run could read, but that a cluster job does not get. Only their names are uploaded, so that the
- * job warns or fails if it looks for one (`rainstorm/startup/rainstorm_omitted.py`). A name that ends in `/` is an empty folder.
+ * job fails if it looks for one (`rainstorm/startup/rainstorm_omitted.py`). A name that ends in `/` is an empty folder.
  */
 import { mkdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve, sep } from 'node:path';

@@ -179,6 +179,14 @@ export class PackageBuilder {
     }
   }
 
+  /** Records those of `paths` that the package lacks. */
+  omit(paths: readonly string[]): void {
+    for (const path of paths) {
+      const place = relative(this.#top, path);
+      if (!path.endsWith(sep) && !this.files.has(place)) this.omitted.add(place);
+    }
+  }
+
   /** Adds the files of the project that have not been added yet, as one archive. */
   async addProject(
     { files, readable }: ProjectFiles,

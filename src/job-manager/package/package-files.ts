@@ -30,7 +30,7 @@ import {
   runsPythonStream,
 } from '../../operator/index.ts';
 import { digestOf, type LocalPackage } from './job-package.ts';
-import { fitting } from './omitted-files.ts';
+import { fitting, readableFiles } from './omitted-files.ts';
 import { ownConnectorFiles } from './own-connectors.ts';
 import { PackageBuilder, smallEntry } from './package-builder.ts';
 import { projectFiles } from './project-files.ts';
@@ -54,11 +54,16 @@ export async function collectPackage(spec: JobSpec, submitter?: Submitter): Prom
   const streams = submitter === undefined ? [] : await streamsOf(spec);
   const root = streams.map(projectRoot).find((folder) => folder !== null) ?? null;
   const warnings: string[] = [];
-  const scope = { streams, root: null, hasWholePackages: submitter !== undefined };
+  const scope = {
+    streams,
+    root: null,
+    omittedRoot: root,
+    hasWholePackages: submitter !== undefined,
+  };
   // Each attempt uploads less than the one before it (9).
   if (root !== null) {
     try {
-      return await collect(spec, submitter, { ...scope, root });
+      return await collect(spec, submitter, { ...scope, root, omittedRoot: null });
     } catch (error) {
       if (isDeclaredProject(root) || !isFault(error)) throw error;
       const loss = 'the job runs without the other files and the dependencies of its project';
@@ -79,6 +84,8 @@ interface Scope {
   readonly streams: readonly string[];
   /** The folder of the Python project to upload, if any (4). */
   readonly root: string | null;
+  /** The folder of a project that cannot be uploaded. The job fails if it looks for one of its files. */
+  readonly omittedRoot: string | null;
   /** Whether importing one module of a Python package uploads all of that package (5). */
   readonly hasWholePackages: boolean;
 }
@@ -86,7 +93,7 @@ interface Scope {
 async function collect(
   spec: JobSpec,
   submitter: Submitter | undefined,
-  { streams, root, hasWholePackages }: Scope,
+  { streams, root, omittedRoot, hasWholePackages }: Scope,
 ): Promise<LocalPackage> {
   const projectScripts = streams.filter((script) => root !== null && projectRoot(script) === root);
   const collected = new PackageBuilder(spec.baseDir, root, secretFiles(spec));
@@ -123,6 +130,7 @@ async function collect(
     await collected.addNamed(script, isQuery(run) ? [] : args, isInProject ? project : null);
   }
   const places = project === null ? null : await collected.addProject(project, projectScripts);
+  if (omittedRoot !== null) collected.omit(await readableFiles(omittedRoot, streams, {}));
   let python: PackageManifest['python'];
   if (submitter !== undefined && streams.length > 0) {
     python = {

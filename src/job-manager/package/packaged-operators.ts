@@ -118,7 +118,6 @@ export class PackagedOperators implements JobOperators {
     const commandEnv = { ...command.env };
     const omitted = python?.omitted ?? [];
     if (omitted.length > 0) commandEnv.RAINSTORM_OMITTED = JSON.stringify([folder, omitted]);
-    if (root !== null && isDeclaredProject(root)) commandEnv.RAINSTORM_STRICT = '1';
     const warning = this.#uninstalled.get(script ?? '');
     if (warning !== undefined) commandEnv.RAINSTORM_UNINSTALLED = warning;
     return { ...command, env: commandEnv, isBrought: true };

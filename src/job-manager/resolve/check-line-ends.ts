@@ -1,13 +1,13 @@
 /** The line protocol ends a record only at LF, so a file whose lines end with CR alone would be one record. */
 import { fault } from '../../core/index.ts';
-import { isPipe } from '../../job/index.ts';
+import { isPipe, type JobSpec } from '../../job/index.ts';
 import type { SourceReader } from '../streams/source-readers.ts';
 import type { QueryInput } from './query-facts.ts';
 import { SourceSample } from './source-sample.ts';
 
-/** @throws SOURCE_UNREADABLE */
+/** @throws USAGE */
 export async function checkLineEnds(
-  job: QueryInput,
+  job: QueryInput & { readonly spec: JobSpec },
   readers: readonly SourceReader[],
 ): Promise<void> {
   for (const [i, { file, format, encoding, connector }] of job.spec.sources.entries()) {
@@ -19,8 +19,9 @@ export async function checkLineEnds(
       return Buffer.from(text).toString('latin1').trimEnd();
     });
     if (!start.includes('\r') || start.includes('\n')) continue;
-    const reason =
-      "its lines end with CR alone; convert them with tr '\\r' '\\n', or set `format: csv` in a job file";
-    throw fault('SOURCE_UNREADABLE', { source: file, reason });
+    const remedy = "convert them with tr '\\r' '\\n', or set `format: csv` in a job file";
+    throw fault('USAGE', {
+      problem: `cannot read ${file}: its lines end with CR alone; ${remedy}`,
+    });
   }
 }

@@ -11,17 +11,17 @@ import {
   sinkSpecs,
 } from '../../job/index.ts';
 
-/** Returns a warning for each name that promises something that its file will lack. @throws USAGE */
-export function checkTextOptions(spec: JobSpec): string[] {
+/** @throws USAGE */
+export function checkTextOptions(spec: JobSpec): void {
+  // The positional command line, which writes `kv`, takes any name.
+  const checksNames = spec.stages.some(({ protocol }) => protocol === 'batch');
   for (const sink of sinkSpecs(spec)) {
-    const obstacle = obstacleOf(sink);
+    const isNameChecked = checksNames || sink.format !== 'kv';
+    const obstacle = obstacleOf(sink) ?? (isNameChecked ? obstacleInName(sink) : null);
     if (obstacle === null) continue;
     const problem = `cannot write ${isPipe(sink.file) ? 'stdout' : sink.file}: ${obstacle}`;
     throw about(sink.file, fault('USAGE', { problem }));
   }
-  // Only a Python file or a query can ask for compression.
-  if (!spec.stages.some(({ protocol }) => protocol === 'batch')) return [];
-  return sinkSpecs(spec).flatMap((sink) => nameWarning(sink) ?? []);
 }
 
 function obstacleOf(sink: SinkSpec): string | null {
@@ -40,28 +40,17 @@ function obstacleOf(sink: SinkSpec): string | null {
   return `again=${again} appends, and ${kind} cannot be extended; write to a folder, such as out/`;
 }
 
-function nameWarning(sink: SinkSpec): string | null {
-  const misplaced = misplacedOptions(sink.file);
-  if (misplaced !== null) return `warning: ${sink.file}: ${misplaced}`;
-  return compressionWarning(sink) ?? delimiterWarning(sink);
-}
-
-function delimiterWarning({ file, format, delimiter }: SinkSpec): string | null {
-  const hasCommas = format === 'csv' && delimiter === undefined;
-  if (!hasCommas || impliedByName(file).delimiter === undefined) return null;
-  return `warning: ${file} will have commas instead of tabs; name it with -o, or set delimiter to '\\t' in COPY or to()`;
-}
-
-function compressionWarning(sink: SinkSpec): string | null {
-  const { file, format, compression, connector, parquetCodec = 'snappy' } = sink;
-  const implied = impliedByName(file);
-  const promised = implied.compression ?? implied.otherCompression;
-  if (promised === undefined || promised === (compression ?? connector?.options.compression))
-    return null;
-  if (format === 'parquet' && promised === parquetCodec) return null;
-  const remedy =
-    implied.compression === undefined || format === 'parquet'
-      ? 'choose another name'
-      : `name it with -o, or set compression to '${promised}' in COPY or to()`;
-  return `warning: ${file} will not be compressed with ${promised}, although its name says so; ${remedy}`;
+/** Why the file would not be what its name promises; null if it would. */
+function obstacleInName(sink: SinkSpec): string | null {
+  const { file, compression, connector, parquetCodec, isUncompressed } = sink;
+  const misplaced = misplacedOptions(file);
+  if (misplaced !== null) return misplaced;
+  const { compression: implied, otherCompression } = impliedByName(file);
+  if (otherCompression !== undefined) {
+    const isCodec = sink.format === 'parquet' && otherCompression === (parquetCodec ?? 'snappy');
+    return isCodec ? null : `RainStorm does not write .${otherCompression} files; use .gz or .zst`;
+  }
+  const isChosen = compression ?? parquetCodec ?? connector?.options.compression ?? isUncompressed;
+  if (implied === undefined || isChosen !== undefined) return null;
+  return `the sink of a job file is not compressed with ${implied}; choose another name, or write it with -o, COPY or to()`;
 }

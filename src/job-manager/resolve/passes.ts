@@ -117,13 +117,13 @@ const PASSES: readonly Pass[] = [
   reading(detectFormats),
   decideKeys,
   decideDelivery,
-  reading(decideSources),
   reading(checkLines),
+  reading(decideSources),
   resolveQueries,
   reading(({ spec }) => ({ spec: withSinkNumbers(spec) })),
   reading(checkWhatIsRead),
   completeSinks,
-  ({ spec }) => ({ notes: checkTextOptions(spec) }),
+  checkOutputs,
   reading(({ spec, job }) => checkUnits(spec, bundledOf(spec, job.commands))),
   reading(({ spec, job }) => withSourceTypes(spec, bundledOf(spec, job.commands))),
   reading(checkNamedFields),
@@ -261,6 +261,11 @@ function partitionQueries({ spec, job, facts, clock, input }: Draft & Resolving)
 
 async function checkLines({ spec, readers, input }: Reading): Promise<Partial<Draft>> {
   if (!input.continuesJob) await checkLineEnds({ ...input, spec }, readers);
+  return {};
+}
+
+function checkOutputs({ spec }: Draft): Change {
+  checkTextOptions(spec);
   return {};
 }
 

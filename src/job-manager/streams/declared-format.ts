@@ -1,23 +1,16 @@
-/**
- * Chooses the format of a sink that `to()` or COPY declares: by its options, and otherwise by its name.
- *
- * Earlier releases wrote some sinks without regard to `.gz`, `.zst` or `.tsv`: folders, and files with `format` or
- * `columns`. Those keep their bytes, unless they set `header`, `delimiter` or `compression`.
- */
+/** Chooses the format of a sink that `to()` or COPY declares: by its options, and otherwise by its name. */
 import { about, fault } from '../../core/index.ts';
 import {
   impliedByName,
   isParquetName,
   isTable,
   namesFiles,
-  namesLocalFolder,
   namesPlugin,
   OUTPUT_NAMES,
   refuseForeignName,
   SINK_FORMATS,
   type SinkFormat,
   type TextOptions,
-  urlScheme,
 } from '../../job/index.ts';
 import type { DescribedSink } from '../../operator/index.ts';
 
@@ -28,29 +21,23 @@ export function declaredFormat(
   file: string,
   options: Options,
 ): TextOptions & { readonly format: SinkFormat } {
-  if (!readsWholeName(file, options)) return { format: formatOf(file, options) };
   const implied = impliedByName(file);
   const hasCsvOption = options.header !== undefined || options.delimiter !== undefined;
   const isOpen = implied.format === undefined || implied.format === 'text';
-  const wantsCsv = hasCsvOption || Boolean(options.columns?.length);
-  const fallback = isOpen && wantsCsv ? 'csv' : implied.format;
-  const format = formatOf(file, { ...options, format: options.format ?? fallback });
+  const hasCsvColumns = Boolean(options.columns?.length) && !isTable(file) && !namesPlugin(file);
+  if (hasCsvColumns && implied.format === 'json' && !options.format)
+    throw refusal(file, 'columns do not apply to JSON Lines; remove them, or write a .csv file');
+  const fallback = isOpen && (hasCsvOption || hasCsvColumns) ? 'csv' : implied.format;
+  const format = formatOf(file, options.format ?? fallback);
   if (hasCsvOption && (format !== 'csv' || !namesFiles(file)))
     throw refusal(file, 'header and delimiter apply only to CSV files; remove them');
   const delimiter = options.delimiter ?? implied.delimiter ?? ',';
   return {
     format,
-    ...declaredCompression(file, format, options),
+    ...((namesFiles(file) || options.compression) && declaredCompression(file, format, options)),
     ...(format === 'csv' && delimiter !== ',' && { delimiter }),
     ...(options.header === false && { omitsHeader: true }),
   };
-}
-
-function readsWholeName(file: string, options: Options): boolean {
-  const { format, columns, header, delimiter, compression } = options;
-  if ([header, delimiter, compression].some((option) => option !== undefined)) return true;
-  const isFile = urlScheme(file) === null && !namesLocalFolder(file);
-  return isFile && typeof format !== 'string' && !columns?.length;
 }
 
 /** @throws USAGE */
@@ -70,19 +57,19 @@ export function declaredCompression(
   }
   if (compression === 'snappy')
     throw refusal(file, 'Snappy applies only to Parquet; use gzip or zstd');
-  return compression === 'none' ? {} : { compression };
+  if (compression !== 'none') return { compression };
+  return impliedByName(file).compression ? { isUncompressed: true } : {};
 }
 
 function refusal(file: string, problem: string): Error {
   return about(file, fault('USAGE', { problem: `cannot write ${file}: ${problem}` }));
 }
 
-/** The declared format, or the one that the columns or the file's extension imply. The default is JSON Lines. */
-function formatOf(file: string, { format, columns }: Options): SinkFormat {
+/** The chosen format, or the one that the file's extension implies. The default is JSON Lines. */
+function formatOf(file: string, format: Options['format']): SinkFormat {
   if (typeof format !== 'string' && isParquetName(file)) return 'parquet';
   const extension = namesFiles(file) ? /\.(\w+)$/.exec(file)?.[1].toLowerCase() : undefined;
-  const impliesCsv = columns?.length && !isTable(file) && !namesPlugin(file);
-  const wanted = format ?? (impliesCsv ? 'csv' : extension);
+  const wanted = format ?? extension;
   // The results of a Python file are JSON lines already; `json` and `kv` would wrap them.
   const known = SINK_FORMATS.find((name) => name === wanted && name !== 'json' && name !== 'kv');
   if (known !== undefined) return known;

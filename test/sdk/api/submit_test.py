@@ -47,10 +47,10 @@ class Submit(unittest.TestCase):
         Path('codes.txt').write_text('\n'.join(codes))
         Path('codes.py').write_text('import rainstorm\ncodes = rainstorm.lines()\ncodes.filter(len)\ncodes.run()')
         Path('codes.out').write_text('older\n')
-        job = rainstorm.submit('codes.py', 'codes.txt', to='codes.out', cluster=os.environ['CLUSTER'], tasks=2)
-        with self.assertWarnsRegex(UserWarning, 'no local copy') as caught:
-            self.assertCountEqual(job.results(), codes)
-        self.assertEqual(caught.filename, __file__)
+        options = {'to': 'codes.out', 'cluster': os.environ['CLUSTER'], 'tasks': 2}
+        with self.assertRaisesRegex(rainstorm.JobError, 'already exists'):
+            rainstorm.submit('codes.py', 'codes.txt', **options).results()
+        self.assertCountEqual(rainstorm.submit('codes.py', 'codes.txt', overwrite=True, **options).results(), codes)
 
     def test_the_number_of_strings_decides_what_a_line_is(self):
         def read(texts):

@@ -53,9 +53,13 @@ class Programs(unittest.TestCase):
         self.write('main.py', "from job import stops\nassert stops.test('a') == ['a']")
         self.assertEqual(self.python('main.py'), (0, ''))
 
-    def test_a_sink_without_run_is_reported(self):
+    def test_a_sink_without_run_fails_unless_the_program_exits_by_itself(self):
         self.write('job.py', "import rainstorm\nrainstorm.lines('stops.txt').to('out.txt')")
-        self.assertIn('never called run()', self.python('job.py')[1])
+        code, said = self.python('job.py')
+        self.assertEqual(code, 2)
+        self.assertIn('never called run()', said)
+        self.write('job.py', "import rainstorm\nrainstorm.lines('stops.txt').to('out.txt')\nraise SystemExit")
+        self.assertEqual(self.python('job.py'), (0, ''))
 
     def test_options_are_not_taken_for_files(self):
         self.write('job.py', JOB)
@@ -89,9 +93,11 @@ class Programs(unittest.TestCase):
             'except ValueError:\n    raise SystemExit(7)',
         )
         self.write('job.py', '\n'.join(lines))
-        code, said = self.python('-c', 'import job', '-h', 'host', '--output=other.csv')
+        code, said = self.python('-c', 'import job', '--output=other.csv')
+        self.assertEqual((code, (self.path / 'out.csv').exists()), (2, False))
+        self.assertIn('-o does not apply', said)
+        code, _ = self.python('-c', 'import job', '-h', 'host')
         self.assertEqual((code, (self.path / 'out.csv').read_text()), (7, 'pier\n'))
-        self.assertIn('-o is ignored', said)
 
     def test_a_sink_beside_named_outputs_gets_each_input_once(self):
         self.write('more.txt', 'park\n')
