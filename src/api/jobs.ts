@@ -158,8 +158,6 @@ export interface SubmitRequest {
   readonly requireColumns?: true | undefined;
   /** Refuse a run with `again: new-files` if a loaded file has changed other than by growing. */
   readonly requireUnchanged?: true | undefined;
-  /** Plain Python has started this node for one job, so it knows no earlier run. */
-  readonly isTemporary?: true | undefined;
   /** Change nothing, and answer with the plan. */
   readonly dryRun?: true | undefined;
   /** The id of the savepoint that a new job starts from. The client has already stored it under `id`. */
@@ -307,7 +305,6 @@ export const submitRequest = z.strictObject({
   replaceRows: z.literal(true).optional(),
   requireColumns: z.literal(true).optional(),
   requireUnchanged: z.literal(true).optional(),
-  isTemporary: z.literal(true).optional(),
   dryRun: z.literal(true).optional(),
   manifest: manifestSchema.optional(),
   uploads: z.array(uploadSchema).readonly().optional(),

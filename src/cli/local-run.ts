@@ -15,7 +15,6 @@ import type { SubmitRequest, Submitted } from '../api/index.ts';
 import {
   destinationFileName,
   forgetPiped,
-  isTemporaryNode,
   locateSink,
   PipedInput,
   retainedBy,
@@ -60,6 +59,7 @@ import { checkDeadLetters } from './missing-records.ts';
 import type { Flags } from './options.ts';
 import { reportPackages } from './packages-note.ts';
 import { permissionsOf } from './permissions.ts';
+import { openPrintedMark } from './printed-mark.ts';
 import { Printer } from './printed-results.ts';
 import { commandHere } from './reach-words.ts';
 import { nextVersion, notesOf, obstacleOf, rebuild, successorOf } from './rebuilding.ts';
@@ -333,7 +333,7 @@ export class LocalRun {
     await inform(this.#io, `job ${name} (${id}) resumed${where}`);
   }
 
-  /** Opens stdin, after the part that an unfinished run has stored. @throws STDIN_OTHER, STDIN_SHORT */
+  /** Opens stdin, after the part that an unfinished run has stored. @throws STDIN_MISSING, STDIN_OTHER, STDIN_SHORT */
   async #openInput({ fs, unfinished }: RunService): Promise<OpenedInput> {
     const { clock, stdin } = this.#io;
     const unfinishedJob = this.#flags.restart ? null : await unfinished(this.#spec);
@@ -351,19 +351,13 @@ export class LocalRun {
       await input.begin(id, this.#stdinSource);
       return { input, newJob: id };
     }
-    const storedBytes = await input.goOn(unfinishedJob, this.#stdinSource);
-    if (storedBytes !== null) {
-      await this.#say(
-        `stdin is empty, so the job will finish after the ${storedBytes} bytes that it read in earlier runs`,
-      );
-    }
+    await input.goOn(unfinishedJob, this.#stdinSource);
     return { input, newJob: null };
   }
 
   #request(): SubmitRequest {
     const retry = this.#retry === null ? {} : { retry: this.#retry.request };
-    const request = { spec: this.#spec, ...permissionsOf(this.#flags), ...retry };
-    return isTemporaryNode(this.#io.env) ? { ...request, isTemporary: true } : request;
+    return { spec: this.#spec, ...permissionsOf(this.#flags), ...retry };
   }
 
   /** The stored beginning of a stream is removed if its job is not accepted. */
@@ -429,7 +423,12 @@ export class LocalRun {
       await fs.create(destinationFileName(output), job).catch((error: unknown) => {
         if (!isFault(error, 'FILE_EXISTS')) throw error;
       });
-      if (kind === 'pipe') printer = this.#printer.open(fs, output);
+      if (kind === 'pipe')
+        printer = this.#printer.open(
+          fs,
+          output,
+          await openPrintedMark(fs, output, this.#io.stdout),
+        );
     }
     return openResults({ fs, plan, clock: this.#io.clock, kernels, isLive: true, printer });
   }

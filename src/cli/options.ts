@@ -47,7 +47,7 @@ export const options = {
     '--data DIR',
     'data directory for jobs and files (default .rainstorm)',
   ),
-  overwrite: flag('--overwrite', 'replace the output if it already exists'),
+  overwrite: flag('--overwrite', 'replace the output file if it already exists'),
   replaceRows: flag('--replace-rows', 'delete all rows of the tables that a query writes'),
   earlier: flag('--earlier', 'show the records that failed in earlier runs'),
   dryRun: flag('--dry-run', 'show what would happen to each source, view and sink; change nothing'),

@@ -2,7 +2,8 @@
  * Prints the results of a job to stdout.
  *
  * P1  Each run prints all results of its job, from the first one on, including those of an interrupted run
- *     before it. So a run with exit code 0 has printed each result once.
+ *     before it. So a run with exit code 0 has printed each result once. But a local run of a followed job
+ *     continues after what the earlier ones have printed (`printed-mark.ts`).
  * P2  The table of an upsert sink is printed when the job has ended, because a pipe takes nothing back.
  * P3  A run that loses its connection to the job continues after what it has printed.
  * P4  A CSV header that depends on the results is printed when the run ends. If the input may never
@@ -20,6 +21,7 @@ import { FileDestination, type OutputFile } from '../job-manager/index.ts';
 import { ResultTable } from './format/index.ts';
 import { type Io, tryWrite } from './io.ts';
 import { isTableFormat } from './output-option.ts';
+import { NO_MARK, type PrintedMark } from './printed-mark.ts';
 
 /** How long the results of an unbounded input are collected before the first is printed (P4, P6). */
 const FIRST_DELAY_MS = 2000;
@@ -49,7 +51,7 @@ export class Printer {
   }
 
   /** The writer of an earlier connection must have been closed. */
-  open(fs: LogFiles, output: JobSink): FileDestination {
+  open(fs: LogFiles, output: JobSink, printedBefore = NO_MARK): FileDestination {
     const { stdout, clock } = this.#io;
     // `--print` shows the records that a Parquet or compressed file is made from.
     const isRows = output.sink.format === 'parquet' && !isUpsert(output.sink);
@@ -57,9 +59,10 @@ export class Printer {
     const sink = { ...output.sink, format, compression: undefined };
     const wantsTable = this.#format === undefined ? stdout.isTTY : isTableFormat(this.#format);
     const isTable = wantsTable && sink.format === 'value' && isQueryJob(output.spec);
+    const mark = isUpsert(sink) ? NO_MARK : printedBefore; // (P2)
     const file = isTable
-      ? new TableStdout(this.#io, output, this.#format === 'markdown')
-      : new Stdout(stdout, output, this.#printed);
+      ? new TableStdout(this.#io, output, this.#format === 'markdown', mark)
+      : new Stdout(stdout, output, this.#printed, mark);
     this.#destination ??= new FileDestination({ fs, output, sink, file, clock });
     this.#destination.fs = fs;
     return this.#destination;
@@ -73,9 +76,12 @@ class TableStdout implements OutputFile {
   hasLostWrites = false;
   readonly #stream: Io['stdout'];
   readonly #table: ResultTable;
-  #bytes = 0;
+  readonly #mark: PrintedMark;
+  #bytes: number;
 
-  constructor(io: Streams, { spec }: JobSink, isMarkdown: boolean) {
+  constructor(io: Streams, { spec }: JobSink, isMarkdown: boolean, mark: PrintedMark) {
+    this.#mark = mark;
+    this.#bytes = mark.start;
     const isFollowed = spec.sources.some(({ follow }) => follow);
     this.delay = isFollowed ? 0 : 'end-of-run';
     this.#stream = io.stdout;
@@ -100,6 +106,7 @@ class TableStdout implements OutputFile {
       this.#bytes += whole.reduce((sum, line) => sum + Buffer.byteLength(line) + 1, 0);
       const isWritten = await tryWrite(this.#stream, this.#table.render(whole));
       this.hasLostWrites ||= !isWritten;
+      if (whole.length > 0 && !this.hasLostWrites) await this.#mark.store(this.#bytes, []);
     };
     for await (const piece of pieces) {
       const text = lines.pop() + decoder.decode(piece, { stream: true });
@@ -164,11 +171,20 @@ class Stdout implements OutputFile {
   hasLostWrites = false;
   readonly #stream: Io['stdout'];
   readonly #printed: PrintedBytes | null;
-  #bytes = 0;
+  readonly #mark: PrintedMark;
+  #bytes: number;
   /** Those of the header, once it has been printed. */
-  #columns: readonly string[] | null = null;
+  #columns: readonly string[] | null;
 
-  constructor(stream: Io['stdout'], { sink, spec }: JobSink, printed: PrintedBytes) {
+  constructor(
+    stream: Io['stdout'],
+    { sink, spec }: JobSink,
+    printed: PrintedBytes,
+    mark: PrintedMark,
+  ) {
+    this.#mark = mark;
+    this.#bytes = mark.start;
+    this.#columns = mark.columns;
     const isEndless = spec.sources.some(({ file, follow }) => follow || isPipe(file));
     const mayStartOver = spec.queries !== undefined && canRebuild(spec);
     this.#stream = stream;
@@ -197,6 +213,7 @@ class Stdout implements OutputFile {
       this.hasLostWrites ||= !isWritten;
       this.#bytes += piece.length;
     }
+    if (!this.hasLostWrites) await this.#mark.store(this.#bytes, this.#columns ?? []);
   }
 
   async finish(isComplete: boolean): Promise<void> {

@@ -183,7 +183,7 @@ export {
   resolveInputLists,
 } from './sets/input-list.ts';
 export { InputNames } from './sets/input-names.ts';
-export { isEmptyLocalSet, listFiles, tableFiles } from './sets/list-files.ts';
+export { findFiles, isEmptyLocalSet, listFiles, tableFiles } from './sets/list-files.ts';
 export { storedLogs, storeLogs } from './sets/log-list.ts';
 export { type RepeatingFile, repeatingFiles } from './sets/repeated-rows.ts';
 export { readSeen, type SeenFile, SeenFiles, storeSeen } from './sets/seen-files.ts';
@@ -207,7 +207,6 @@ export { HYDFS_INODE, type SourceIdentity, type SourceInput } from './source-inp
 export { type Piece, Splits } from './splits.ts';
 export { warningsOfCascades } from './sql/foreign-key-order.ts';
 export type { TableFindings } from './sql/table-findings.ts';
-export { isTemporaryNode } from './sql/temporary-node.ts';
 export { hasUnknownNumbers, numbersOf, unconvertedWarning } from './sql/unknown-numbers.ts';
 export { decompressedText } from './text/decompressed-text.ts';
 export { encodingSample, firstLines } from './text/encoding-sample.ts';

@@ -8,7 +8,12 @@
  */
 import { fault, systemClock } from '../core/index.ts';
 import type { ConsumedLog } from '../job/index.ts';
-import { bytesUpTo, firstConsumedFile, hasUnreadFiles } from './files/consumed-log.ts';
+import {
+  bytesUpTo,
+  endsInLiveFile,
+  firstConsumedFile,
+  hasUnreadFiles,
+} from './files/consumed-log.ts';
 import { FolderIndex } from './files/folder-index.ts';
 import { type FollowedPosition, recordsOf } from './files/followed-source.ts';
 import { type LogFile, placesOf } from './files/log-folder.ts';
@@ -56,6 +61,11 @@ export class ConsumedLogs {
   /** Null if part of what was read is gone or has changed. */
   firstFile({ name, position }: ConsumedLog): Promise<LogFile | null> {
     return firstConsumedFile(this.#search(name), position as FollowedPosition);
+  }
+
+  /** Whether the file that has the log's name now begins with the last lines that were read. */
+  isInLiveFile({ name, position }: ConsumedLog): Promise<boolean> {
+    return endsInLiveFile(this.#search(name), position as FollowedPosition);
   }
 
   /** Checks the files that a reader at `at` has not finished (2). @throws REBUILD_INPUT_GONE */

@@ -62,10 +62,30 @@ export const connectorFaults = {
     exit: 2,
     says: '{file} has changed since it was loaded, and this run could add its rows to {url} a second time; to reload from the files that are there now, pass {option}; to add only the rows that failed, move the file away and put them into a new one; if all of its rows are new, rename it',
   },
-  OVERWRITE_AMBIGUOUS: {
+  TABLE_HAS_ROWS: {
     domain: 'user',
     exit: 2,
-    says: '{url} already has rows, and --overwrite does not say whether to delete them, because releases have differed in that; leave out --overwrite or add again=append to the URL to keep them, or pass --replace-rows to delete them',
+    says: '{url} already has rows, and this run would add its own to them; add again=append to the URL to keep them, or keep=last&keyBy=COLUMN to upsert, or {orReplace}',
+  },
+  LOAD_HISTORY_UNKNOWN: {
+    domain: 'user',
+    exit: 2,
+    says: '{url} has rows, but no earlier run of {name} is known here, so its files could be loaded a second time; use the folder, --data and --name of the earlier runs, or pass --restart once if none of the files is loaded yet',
+  },
+  LOAD_INCOMPLETE: {
+    domain: 'user',
+    exit: 2,
+    says: 'the last run of {name} was not completed, so {url} may have only some rows of its files; reload (see `rainstorm help nightly-loads`), or pass --restart once to keep those rows',
+  },
+  RESULTS_IRREPLACEABLE: {
+    domain: 'user',
+    exit: 2,
+    says: '{gone}, so this run would replace the results in {output} with ones that lack those records; choose another output, or pass --restart to start over from the input that is left',
+  },
+  RESULTS_REPEATED: {
+    domain: 'user',
+    exit: 2,
+    says: 'this run would read {source} again, and add the results of the previous run to {output} a second time; choose another output, or pass{orReplace} --restart to add them anyway',
   },
   TABLE_MISFIT: {
     domain: 'user',

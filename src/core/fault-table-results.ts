@@ -103,6 +103,11 @@ export const resultFaults = {
     exit: 2,
     says: '{file} is both an input and the output file; choose another output file',
   },
+  STDIN_MISSING: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot resume the unfinished job: stdin is empty, and the job was interrupted after {stored} bytes of it; pipe in the same data, end the job there with `rainstorm stop {job}`, or start over with --restart',
+  },
   STDIN_OTHER: {
     domain: 'user',
     exit: 2,

@@ -97,6 +97,11 @@ export const faultTable = {
     exit: 2,
     says: 'the folder {source} contains no files; add files to it, or use {source}/** to include its subfolders',
   },
+  SOURCE_HAS_OWN_OUTPUT: {
+    domain: 'user',
+    exit: 2,
+    says: "{source} includes earlier results in the job's output folder, such as {part}, so their rows would be written again; write to a folder outside the source",
+  },
   SOURCE_IS_ARCHIVE: {
     domain: 'user',
     exit: 2,

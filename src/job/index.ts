@@ -197,6 +197,7 @@ export {
   passedFileName,
   pipedEndFileName,
   pipedInputFileName,
+  printedFileName,
   readerClaimFileName,
   replacedFileName,
   replayFileName,

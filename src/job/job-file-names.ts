@@ -101,6 +101,11 @@ export function writtenOutputFileName(sink: SinkRef): string {
   return `${sinkFolder(sink)}/output-written`;
 }
 
+/** Notes of how much of a followed job's results has been printed to stdout. */
+export function printedFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/printed`;
+}
+
 /** A marker: the task has written its last result for an external sink. */
 export function writerEndFileName(sink: SinkRef, task: number, retries: number): string {
   return `${sinkFolder(sink)}/writer-end-${task}-${retries}`;

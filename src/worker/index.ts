@@ -21,7 +21,7 @@ export { decodeSinkMeta, encodeSinkMeta, type SinkMeta } from './commits/sink-co
 export type { TaskCounts } from './counts.ts';
 export { readAcknowledgement, storeAcknowledgement } from './delivered/acknowledgement.ts';
 export { DeliveryTrace, hasTakenAll, type WrittenNote } from './delivered/delivery-trace.ts';
-export { NOTE_MS, type NoteFiles, writeNote } from './delivered/notes.ts';
+export { NOTE_MS, type NoteFiles, readNote, writeNote } from './delivered/notes.ts';
 export { tracksDelivery } from './delivered/stage-notes.ts';
 export { readDelivery, readDeliveryAsClient } from './delivery/delivery-log.ts';
 export { rewritePosition, seedSource, seedState } from './seed-logs.ts';

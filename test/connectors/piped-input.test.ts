@@ -88,7 +88,7 @@ test('a stream that breaks off by an interrupt ends with a whole line, and its e
   t.false(await isWhole(fs));
 
   const again = inputOf(fs, stream(text, 777));
-  t.is(await again.goOn(job, 0), null);
+  await again.goOn(job, 0);
   await again.store(reader, going);
   t.is(await stored(fs), text, 'the same stream goes on behind what is stored');
   t.true(await isWhole(fs));
@@ -99,25 +99,24 @@ test('another stream than the one that was stored is refused at the byte that di
   await fs.create(pipedInputFileName(job, 0));
   await fs.append(pipedInputFileName(job, 0), Buffer.from(text.slice(0, 3000)));
   const other = `${text.slice(0, 2001)}X${text.slice(2002)}`;
-  const goOn = (bytes: string): Promise<number | null> => inputOf(fs, stream(bytes)).goOn(job, 0);
+  const goOn = (bytes: string): Promise<void> => inputOf(fs, stream(bytes)).goOn(job, 0);
   await t.throwsAsync(goOn(other), { code: 'STDIN_OTHER', message: /at byte 2001 from / });
   await t.throwsAsync(goOn(text.slice(0, 2500)), { code: 'STDIN_SHORT', message: /2500.*3000/ });
   await fs.create(pipedEndFileName(job, 0));
   await t.throwsAsync(goOn(text), { code: 'STDIN_OTHER', message: /at byte 3000 from / });
-  t.is(await goOn(text.slice(0, 3000)), null);
+  await t.notThrowsAsync(goOn(text.slice(0, 3000)));
 });
 
-test('without a stream a job goes on with what is stored, and ends there', async (t) => {
+test('without a stream a job resumes only if it has stored the end', async (t) => {
   const fs = await open(t);
   await fs.create(pipedInputFileName(job, 0));
   await fs.append(pipedInputFileName(job, 0), Buffer.from('one\n'));
   for (const none of [null, stream('')]) {
-    const input = inputOf(fs, none);
-    t.is(await input.goOn(job, 0), (await isWhole(fs)) ? null : 4);
-    await input.store(reader, going);
-    t.is(await stored(fs), 'one\n');
-    t.true(await isWhole(fs));
+    await t.throwsAsync(inputOf(fs, none).goOn(job, 0), { code: 'STDIN_MISSING' });
+    t.false(await isWhole(fs));
   }
+  await fs.create(pipedEndFileName(job, 0));
+  for (const none of [null, stream('')]) await t.notThrowsAsync(inputOf(fs, none).goOn(job, 0));
 });
 
 test('a stream is left alone when the job is far behind, and taken up when it has read on', async (t) => {

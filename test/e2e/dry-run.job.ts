@@ -180,9 +180,9 @@ rainstorm.run()
   job.start(['run', 'q.py']);
   await job.shows('20 35 5');
   write(10);
-  const { action, notes } = await dryRun(place, 'update', 'q');
-  t.is(action, 'update');
-  t.regex(notes.join(), /keeps the rows that the old steps made.*unless you pass --replace-rows/);
+  const refused = await place.run(['update', 'q', '--dry-run']);
+  t.is(refused.code, 2);
+  t.regex(refused.stdout + refused.stderr, /old steps made.*unless you pass --replace-rows/s);
   await place.done(t, ['update', 'q', '--replace-rows']);
   t.is(job.rows(), '200 350 50');
 });

@@ -144,10 +144,11 @@ test('a killed job with several tasks gains and loses whole stages', async (t) =
   });
 
   writeScript(place, counting('kept'), "rows.to('plain.jsonl')");
-  t.regex(
-    await place.done(t, ['update', 'q', '--from-now']),
-    /1 dead letter belongs to what this edit removes/,
-  );
+  const refused = await place.run(['update', 'q', '--from-now']);
+  t.is(refused.code, 2);
+  t.regex(oneLine(refused.stderr), /1 dead letter belongs to what it removes.*dlq dismiss q/);
+  await place.done(t, ['dlq', 'dismiss', 'q']);
+  await place.done(t, ['update', 'q', '--from-now']);
   addReadings(place, 6, 8);
   await place.untilLines(8, 'kept.jsonl');
   await place.run(['stop', 'q']);
@@ -177,7 +178,7 @@ test('a stage that has records left is removed only with consent', async (t) => 
   const job = follow(t, place, ...run);
   await place.untilLines(2, 'kept.jsonl');
   await place.done(t, ['stop', 'q']);
-  t.regex((await job.ended).stderr, /the stage q-gone was removed before it had processed all/);
+  t.is((await job.ended).code, 0);
   t.is(countsIn(place, 'kept'), '11');
 });
 

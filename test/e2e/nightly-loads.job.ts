@@ -40,7 +40,9 @@ test.serial('a replaced file and a lost history are reported', async (t) => {
   const said = await place.done(t, NIGHTLY);
   t.regex(said, /1\.csv has changed since an earlier run read it/);
   t.notRegex(said, noHistory);
-  t.regex(await place.done(t, [...NIGHTLY, '--data', 'second']), noHistory);
+  const elsewhere = await place.run([...NIGHTLY, '--data', 'second']);
+  t.is(elsewhere.code, 2);
+  t.regex(elsewhere.stderr, noHistory);
   t.notRegex(await place.done(t, [...NIGHTLY, '--data', 'third', '--replace-rows']), noHistory);
   t.deepEqual(days(place), ['mon']);
 });
@@ -268,7 +270,8 @@ test.serial('a partly loaded file is neither skipped nor loaded again', async (t
   // The file is still known after a run without it.
   renameSync(place.path('in/1.txt'), place.path('1.txt'));
   place.write('in/2.txt', 'tue\n');
-  t.regex(await place.done(t, words), /previous run was not completed/);
+  t.regex((await place.run(words)).stderr, /was not completed.*--restart/s);
+  await place.done(t, [...words, '--restart']);
   renameSync(place.path('1.txt'), place.path('in/1.txt'));
   t.regex(oneLine((await place.run(words)).stderr), refusal);
 });

@@ -64,10 +64,7 @@ test.serial('without its input, such an edit needs --keep-state', async (t) => {
   await job.shows('DE|2|a FR|1|a IT|1|a');
   rmSync(job.place.path('in.csv.1'));
   t.regex(await update(job, after('b')), /^2 .*q\.py has changed.*been deleted.*pass --keep-state/);
-  t.regex(
-    await update(job, after('b'), '--keep-state'),
-    /^0 warning: .*shop\.db\/t keeps the rows/,
-  );
+  t.regex(await update(job, after('b'), '--keep-state'), /^0 /);
   appendFileSync(job.place.path('in.csv'), 'DE,1,1\n');
   await job.shows('DE|3|b FR|1|a IT|1|a');
 });
@@ -270,13 +267,13 @@ const untyped = (points: number): string => keyed(points).replace(/, types=\{.*\
 
 test.serial('an untyped query needs types to rebuild its table', async (t) => {
   const job = await started(t, untyped(1));
-  t.regex(await update(job, untyped(10)), /^0 warning: .*with types=.*--rebuild/);
+  t.regex(await update(job, untyped(10)), /^2 .*with types=.*--rebuild/);
   t.regex(await update(job, keyed(10), '--rebuild'), /^0 .*a new version/);
   t.is(job.rows(), 'DE|20 FR|10 XX|10');
 });
 
 test.serial(
-  'once input is gone, each record counts once, by the old step or the new',
+  'once input is gone, --keep-state counts each record once, by the old step or the new',
   async (t) => {
     const job = await started(t);
     await hasLetter(job);
@@ -285,7 +282,9 @@ test.serial(
     await job.shows('DE|2 FR|1 IT|1');
     rmSync(job.place.path('in.csv.1'));
     job.place.write('q.py', before(10));
-    t.regex((await job.place.done(t, RETRY)).replace(/\s+/g, ' '), /keeps the rows.*been deleted/);
+    const refused = await job.place.run(RETRY);
+    t.regex(`${refused.code} ${refused.stderr}`, /^2 .*been deleted.*--keep-state/s);
+    await job.place.done(t, [...RETRY, '--keep-state']);
     await job.shows('DE|2 FR|1 IT|1 XX|10');
   },
 );
@@ -294,7 +293,8 @@ test.serial('so it does once results have left as a stream', async (t) => {
   const text = (points: number) =>
     before(points).replace('rainstorm.run', "totals.to('changes.jsonl')\n$&");
   const job = await started(t, text(1));
-  t.regex(await update(job, text(10)), /^0 warning: .*keeps the rows.*changes\.jsonl/);
+  t.regex(await update(job, text(10)), /^2 .*changes\.jsonl.*--keep-state/);
+  t.regex(await update(job, text(10), '--keep-state'), /^0 /);
   add(job, 'DE');
   await job.shows('DE|12 FR|1');
 });
@@ -330,7 +330,8 @@ for (const words of scaled([['update', 'q']], [['update', 'q'], RETRY])) {
   test.serial(`${words.join(' ')} continues a bounded job that it cannot rebuild`, async (t) => {
     const { place, running } = await startedBounded(t);
     place.write('q.py', bounded(1).replace("!= 'XX'", "!= ''"));
-    t.regex(await place.done(t, words), /keeps\s+the\s+rows/);
+    t.regex((await place.run(words)).stderr, /still running.*--keep-state/s);
+    await place.done(t, [...words, '--keep-state']);
     rmSync(place.path('slow'), { recursive: true });
     await running.ended;
     t.regex(place.text('out.csv'), RegExp(`IT,${SLOW_ROWS}\\b`));
@@ -354,7 +355,9 @@ test.serial('run --from continues a bounded job that it cannot rebuild', async (
   await hasLetter(job);
   await save(t, job);
   place.write('q.py', `${text}\n# edited`);
-  t.regex(await place.done(t, [...run(1e6), '--from', 'saved']), /keeps\s+the\s+rows/);
+  const restore = [...run(1e6), '--from', 'saved'];
+  t.regex((await place.run(restore)).stderr, /cannot be rebuilt.*--keep-state/s);
+  await place.done(t, [...restore, '--keep-state']);
   t.regex(place.text('out.jsonl'), /\b30000\b/);
 });
 
@@ -444,5 +447,5 @@ ${APPLY}`;
   await job.shows('1|5');
   // The new filter would drop the deletion of that row.
   t.regex(await update(job, text(10)), /^2 .*cannot be rebuilt.*--keep-state/);
-  t.regex(await update(job, text(10), '--keep-state'), /^0 warning/);
+  t.regex(await update(job, text(10), '--keep-state'), /^0 /);
 });

@@ -47,58 +47,26 @@ async function messages(running: Running): Promise<string> {
   return `${code} ${oneLine(stderr).replace(/\s+/g, ' ')}`;
 }
 
-test.serial('a query adds to a table with a warning, and --overwrite replaces it', async (t) => {
+test.serial('a query adds to a table or replaces its rows only if it is told to', async (t) => {
   const place = new Place(t);
   const sql = sqlite(t, place);
   place.write('in.csv', ORDERS);
   await sql('CREATE TABLE t (price INTEGER)');
   await sql('INSERT INTO t VALUES (1)');
   const query = ['sql', "SELECT price FROM 'in.csv' WHERE country = 'FR'", '--to'];
-  t.regex(await messages(start(t, place, [...query, TO])), /^0 .*already has rows.*to upsert/);
+  t.regex(await messages(start(t, place, [...query, TO])), /^2 .*already has rows.*to upsert/);
   await place.done(t, [...query, `${TO}?again=append`, '--overwrite']);
-  t.is(await sql('SELECT * FROM t'), '1 35 35');
-  const other = ['sql', "SELECT country FROM 'in.csv'", '--to', TO, '--overwrite'];
+  t.is(await sql('SELECT * FROM t'), '1 35');
+  const other = ['sql', "SELECT country FROM 'in.csv'", '--to', TO, '--replace-rows'];
   t.regex(await messages(start(t, place, other)), /^2 .*has no column 'country'/);
-  await place.done(t, [...query, TO, '--overwrite']);
+  await place.done(t, [...query, TO, '--replace-rows']);
   t.is(await sql('SELECT * FROM t'), '35');
 
   const none = ['sql', "SELECT price FROM 'in.csv' WHERE price > 50", '--follow', '--to', TO];
-  const followed = start(t, place, [...none, '--overwrite']);
+  const followed = start(t, place, [...none, '--replace-rows']);
   await shows(followed, sql, '');
   appendFileSync(place.path('in.csv'), 'IT,1,60\n');
   await shows(followed, sql, '60');
-});
-
-test.serial('an edited query is refused by its table, and another load is not', async (t) => {
-  const place = new Place(t);
-  const sql = sqlite(t, place);
-  for (const name of ['monday.csv', 'tuesday.csv']) place.write(name, ORDERS);
-  place.write('paid.csv', 'channel\n2\n');
-  const load = (from: string): string[] => [
-    'sql',
-    `SELECT sum(price) AS n FROM ${from}`,
-    '--to',
-    TO,
-  ];
-  await place.done(t, load("'monday.csv' JOIN 'paid.csv' USING (channel)"));
-  const edited = load("'./monday.csv' WHERE country = 'DE'");
-  t.regex(await messages(start(t, place, edited)), /^2 .*again=append.*pass --replace-rows/);
-  await place.done(t, load("'tuesday.csv' JOIN 'paid.csv' USING (channel)"));
-  t.is(await sql('SELECT * FROM t'), '5 5');
-  await place.done(t, [...edited, '--overwrite']);
-  t.is(await sql('SELECT * FROM t'), '25');
-});
-
-test.serial('loads of different rows of one database table add up', async (t) => {
-  const place = new Place(t);
-  const sql = sqlite(t, place);
-  place.write('in.csv', 'day,n\n1,5\n2,7\n');
-  await place.done(t, ['sql', "FROM 'in.csv'", '--to', 'sqlite:days.db/days']);
-  for (const day of [1, 2]) {
-    const query = `SELECT n FROM 'sqlite:days.db/days' WHERE day = ${day}`;
-    await place.done(t, ['sql', query, '--to', TO]);
-  }
-  t.is(await sql('SELECT * FROM t'), '5 7');
 });
 
 async function takeOver(t: ExecutionContext, place: Place, url: string, sql: Sql): Promise<void> {
@@ -142,7 +110,7 @@ test.serial('a table gets no partial total while a query catches up with a log',
   t.deepEqual(await totals.upTo(300_000), [300_000]);
 });
 
-test.serial('a query that is added at a savepoint warns that it starts empty', async (t) => {
+test.serial('a query that is added at a savepoint starts empty only with consent', async (t) => {
   const place = new Place(t);
   place.write('in.csv', ORDERS);
   const total = (name: string, to: string): string =>
@@ -156,16 +124,18 @@ test.serial('a query that is added at a savepoint warns that it starts empty', a
   write(total('old', TO));
   const first = start(t, place, ['run', 'j.py']);
   await shows(first, sql, 'DE|2 FR|1');
-  write(total('old', TO) + total('added', 'sqlite:shop.db/u'));
+  write(total('old', TO) + total('added', 'added.jsonl'));
   await place.done(t, ['savepoint', 'j', 'saved', '--stop']);
   await first.ended;
-  const second = start(t, place, ['run', 'j.py', '--from', 'saved', '--keep-state']);
+  const restore = ['run', 'j.py', '--from', 'saved'];
+  const refused = await messages(start(t, place, restore));
+  t.regex(refused, /^2 .*the query added is new and would start empty.*--keep-state/);
+  t.notRegex(refused, /the query old/);
+  const second = start(t, place, [...restore, '--keep-state']);
   appendFileSync(place.path('in.csv'), 'DE,2,1\n');
   await shows(second, sql, 'DE|3 FR|1');
   second.interrupt();
-  const printed = await messages(second);
-  t.regex(printed, /warning: the query added is new and starts empty/);
-  t.notRegex(printed, /the query old/);
+  t.regex(await messages(second), /^0 /);
 });
 
 testUnless(postgresMissing, 'a maintained table is no other output or source', async (t) => {

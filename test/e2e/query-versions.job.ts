@@ -137,25 +137,22 @@ test.serial(
   },
 );
 
-test.serial(
-  '--overwrite or --replace-rows lets an edit replace a table to which the job only adds',
-  async (t) => {
-    const rows = (where: string) =>
-      `COPY (SELECT price FROM 'in.csv' WHERE ${where}) TO 'sqlite:shop.db/t'`;
-    const job = new EditedQuery(t, rows("country = 'DE'"));
-    job.start();
-    await job.shows('20 5');
-    t.regex(await job.update(rows('price > 10')), /^2 .*unless you pass --replace-rows/);
-    t.regex(await job.update(rows('price > 10'), '--overwrite'), /^0 /);
-    t.is(job.rows(), '20 35');
-    add(job, 'DE,1,1\nIT,1,40');
-    await job.shows('20 35 40');
-    t.regex(await job.update(rows('price > 90')), /^2 .*unless you pass --replace-rows/);
-    t.is(job.rows(), '20 35 40');
-    t.regex(await job.update(rows('price > 90'), '--replace-rows'), /^0 /);
-    t.is(job.rows(), '');
-  },
-);
+test.serial('--replace-rows lets an edit replace a table to which the job only adds', async (t) => {
+  const rows = (where: string) =>
+    `COPY (SELECT price FROM 'in.csv' WHERE ${where}) TO 'sqlite:shop.db/t'`;
+  const job = new EditedQuery(t, rows("country = 'DE'"));
+  job.start();
+  await job.shows('20 5');
+  t.regex(await job.update(rows('price > 10')), /^2 .*unless you pass --replace-rows/);
+  t.regex(await job.update(rows('price > 10'), '--replace-rows'), /^0 /);
+  t.is(job.rows(), '20 35');
+  add(job, 'DE,1,1\nIT,1,40');
+  await job.shows('20 35 40');
+  t.regex(await job.update(rows('price > 90')), /^2 .*unless you pass --replace-rows/);
+  t.is(job.rows(), '20 35 40');
+  t.regex(await job.update(rows('price > 90'), '--replace-rows'), /^0 /);
+  t.is(job.rows(), '');
+});
 
 test.serial('a savepoint from before a new version is refused, and the job stays', async (t) => {
   const job = new EditedQuery(t, REVENUE);

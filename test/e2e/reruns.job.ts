@@ -1,9 +1,12 @@
-/** A new run says what it does to the results of the previous one, and keeps those that it cannot recompute. */
-import { renameSync } from 'node:fs';
+/** A new run neither replaces results that it cannot compute again nor repeats any, unless the user says so. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFileSync, closeSync, mkdirSync, openSync, renameSync, rmSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { startReceiver } from '../connectors/http/tools.ts';
 import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
+import { rainstormCommand } from '../helpers/processes.ts';
 import { Place, same } from './helpers/place.ts';
 
 function following(place: Place, sink: Record<string, unknown>): string[] {
@@ -38,28 +41,100 @@ test('--restart keeps a copy of the results of a log only once it has been rotat
   renameSync(place.path('app.log'), place.path('app.log.1'));
   place.write('app.log', 'c\n');
   const said = await runUntil(t, place, words, has('c\n'));
-  const [, copy] = /app\.log was rotated, .* a copy is kept as (\S+)\n.* starts\n/.exec(said) ?? [];
+  const [, copy] = /a copy is kept as (\S+)\n.* starts\n/.exec(said) ?? [];
   t.is(place.text(copy), 'a\nb\n', said);
 });
 
-test('stop says that the position is lost, and the next run that it appends results again', async (t) => {
+/** Runs the job until `out.txt` has `lines`, and stops it. Returns what `stop` said. */
+async function runAndStop(t: ExecutionContext, place: Place, words: string[], lines: number) {
+  const running = place.start(words);
+  await until(() => /( starts|\])\n/.test(running.stderr()), { what: 'the start' });
+  t.regex(running.stderr(), / starts\n/);
+  await place.untilLines(lines);
+  const said = await place.done(t, ['stop', 'job']);
+  await running.ended;
+  return said;
+}
+
+test('after stop, a run appends only if it reads nothing again', async (t) => {
   const place = new Place(t);
   const words = following(place, { file: 'out.txt', format: 'value', again: 'append' });
-  const running = place.start(words);
-  await place.untilLines(1);
-  t.regex(await place.done(t, ['stop', 'job']), /next run starts without .* position in app\.log/);
-  await running.ended;
-  const said = await runUntil(t, place, words, () => place.text() === 'a\na\n');
-  t.regex(said, /^warning: this run reads app\.log again, .* out\.txt are added a second time/);
+  t.regex(await runAndStop(t, place, words, 1), /next run starts without .* position in app\.log/);
+  const refused = await place.run(words);
+  t.is(refused.code, 2);
+  t.regex(oneLine(refused.stderr), /read app\.log again.*out\.txt a second time.*--restart/);
+  renameSync(place.path('app.log'), place.path('app.log.1'));
+  place.write('app.log', 'b\n');
+  await runAndStop(t, place, words, 2);
+  t.is(place.text(), 'a\nb\n');
 });
 
-test('--restart of a finished job says that it appends to a HyDFS file again', async (t) => {
+test('after stop, the results of a folder are replaced only while it has all files', async (t) => {
   const place = new Place(t);
-  place.write('in.txt', 'a\n');
-  const sink = { file: 'hydfs:out', format: 'value', again: 'append' };
-  const words = place.job({ sources: ['in.txt'], stages: [same], sink });
-  await place.done(t, words);
-  t.regex(await place.done(t, [...words, '--restart']), /hydfs:out are added a second time/);
+  mkdirSync(place.path('in'));
+  place.write('in/1.log', 'a\n');
+  const sink = { file: 'out.txt', format: 'value', again: 'replace' };
+  const sources = [{ file: 'in/*.log', follow: true }];
+  const words = [...place.job({ sources, stages: [same], sink }), '--quiet'];
+  await runAndStop(t, place, words, 1);
+  place.write('in/2.log', 'b\n');
+  await runAndStop(t, place, words, 2);
+  rmSync(place.path('in/1.log'));
+  const refused = await place.run(words);
+  t.is(refused.code, 2);
+  t.regex(oneLine(refused.stderr), /1\.log have been deleted.*out\.txt.*--restart/);
+  await place.done(t, ['clean', 'job']);
+  t.is((await place.run(words)).code, 2, 'nor once its logs are removed');
+  t.is(place.text(), 'a\nb\n');
+});
+
+test('a resumed followed job continues on stdout, unless that file was emptied', async (t) => {
+  const place = new Place(t);
+  place.write('app.csv', 'n\n1\n');
+  place.write('out.txt', '');
+  const words = ['sql', "FROM 'app.csv'", '--follow', '--format', 'csv', '--quiet'];
+  const [program, ...before] = rainstormCommand();
+  const print = async (flags: string, last: string): Promise<string> => {
+    const out = openSync(place.path('out.txt'), flags);
+    const child = spawn(program, [...before, ...words], {
+      cwd: place.dir,
+      stdio: ['ignore', out, 'ignore'],
+    });
+    t.teardown(() => child.kill('SIGKILL'));
+    closeSync(out);
+    const ended = once(child, 'exit');
+    await until(() => place.text().endsWith(`${last}\n`), { what: `the row ${last}` });
+    child.kill('SIGINT');
+    t.deepEqual(await ended, [0, null]);
+    appendFileSync(place.path('app.csv'), `${Number(last) + 1}\n`);
+    return place.text();
+  };
+  t.is(await print('a', '1'), 'n\n1\n');
+  t.is(await print('a', '2'), 'n\n1\n2\n');
+  t.is(await print('w', '3'), 'n\n1\n2\n3\n');
+});
+
+test('stop ends an interrupted run over stdin, and an empty stdin does not', async (t) => {
+  const place = new Place(t);
+  const words = place.job({
+    sources: ['-'],
+    stages: [same],
+    sink: { file: 'out.txt', format: 'value' },
+  });
+  const [program, ...before] = rainstormCommand();
+  const child = spawn(program, [...before, ...words], { cwd: place.dir });
+  t.teardown(() => child.kill('SIGKILL'));
+  const ended = once(child, 'exit');
+  child.stdin.write('a\n');
+  await place.untilLines(1);
+  child.kill('SIGINT');
+  await ended;
+  const refused = await place.start(words, '').ended;
+  t.is(refused.code, 2);
+  const [, job] = /stdin is empty.*`rainstorm stop (\w+)`/.exec(oneLine(refused.stderr)) ?? [];
+  await place.done(t, ['stop', job]);
+  t.like(JSON.parse((await place.run(['jobs', '--json'])).stdout), [{ state: 'stopped' }]);
+  t.is(place.text(), 'a\n');
 });
 
 test('--restart alone does not send results to a URL a second time', async (t) => {
@@ -70,7 +145,7 @@ test('--restart alone does not send results to a URL a second time', async (t) =
   t.is(refused.code, 2);
   t.regex(refused.stderr, /--restart would send them a second time/);
   const forced = [...words, '--restart', '--overwrite'];
-  t.regex(await runUntil(t, place, forced, () => receiver.requests.length === 2), /a second time/);
+  t.notRegex(await runUntil(t, place, forced, () => receiver.requests.length === 2), /warning/);
 });
 
 test('new-files warns that a window starts empty in each run', async (t) => {

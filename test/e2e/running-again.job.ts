@@ -50,68 +50,31 @@ for (const kind of scaled(['py'], ['sql', 'py'])) {
       "CREATE TABLE t (day TEXT PRIMARY KEY, n INTEGER); INSERT INTO t VALUES ('a', 9)",
     );
     shop.export('b');
-    t.regex(
-      await shop.run('q', TOTALS, UPSERT, '--overwrite'),
-      /^0 .*does not delete.*--replace-rows/,
-    );
+    t.regex(await shop.run('q', TOTALS, UPSERT, '--overwrite'), /^0 (?!.*warning)/);
     t.is(shop.days(), 'a b');
-  });
-
-  test.serial(`${kind}: --overwrite stops at a keyed table that a job has replaced`, async (t) => {
-    const shop = new Shop(t, kind);
-    shop.export('a');
-    t.regex(await shop.run('q', TOTALS, UPSERT), /^0 /);
-    shop.export('b');
-    t.regex(await shop.run('q', TOTALS, UPSERT, '--replace-rows'), /^0 /);
-    t.is(shop.days(), 'b');
-    shop.export('c');
-    t.regex(await shop.run('q', TOTALS, UPSERT, '--overwrite'), /^2 .*leave out --overwrite/);
-    t.is(shop.days(), 'b');
-    t.regex(await shop.run('q', TOTALS, UPSERT), /^0 /);
-    t.is(shop.days(), 'b c');
   });
 }
 
 for (const kind of scaled(['sql'], ['sql', 'py'])) {
-  test.serial(`${kind}: a replaced file is a new load, and an unchanged one is not`, async (t) => {
+  test.serial(`${kind}: a table with rows is loaded only as the user says`, async (t) => {
     const shop = new Shop(t, kind);
     const load = (name: string, ...words: string[]) =>
       shop.run('q', LOAD, ...words, '--name', name);
     shop.export('a');
     t.regex(await load('mon', TO), /^0 /);
-    shop.export('b');
-    t.regex(await load('tue', TO), /^0 .*already has rows/);
-    t.is(shop.days(), 'a b');
-    shop.export('b', 'c'); // it has only grown
-    t.regex(await load('wed', TO), /^2 .*run of tue .*again=append.*--replace-rows/);
-    t.is(shop.days(), 'a b');
-    t.regex(await load('wed', `${TO}?again=append`), /^0 /);
-    t.is(shop.days(), 'a b b c');
+    shop.export('b', 'c');
+    t.regex(await load('tue', TO), /^2 .*already has rows.*again=append.*--replace-rows/);
+    t.is(shop.days(), 'a');
+    t.regex(await load('tue', `${TO}?again=append`), /^0 /);
+    t.is(shop.days(), 'a b c');
     t.regex(await load('thu', TO, '--replace-rows'), /^0 /);
     t.is(shop.days(), 'b c');
   });
 
-  test.serial(`${kind}: --overwrite does not delete what other loads have added`, async (t) => {
-    const shop = new Shop(t, kind);
-    shop.export('a');
-    t.regex(await shop.run('mon', TOTALS, TO, '--overwrite'), /^0 /);
-    shop.export('b');
-    t.regex(await shop.run('tue', TOTALS, TO, '--overwrite'), /^2 .*again=append.*--replace-rows/);
-    t.is(shop.days(), 'a');
-    t.regex(await shop.run('tue', TOTALS, TO), /^0 /);
-    t.is(shop.days(), 'a b');
-    // No release could append the same job twice, so here the flag has only one meaning.
-    t.regex(await shop.run('tue', TOTALS, TO, '--overwrite'), /^0 /);
-    t.is(shop.days(), 'b');
-  });
-
-  test.serial(`${kind}: --overwrite replaces a user's totals, but not a user's rows`, async (t) => {
+  test.serial(`${kind}: --replace-rows empties a table even without results`, async (t) => {
     const shop = new Shop(t, kind);
     shop.database.exec("CREATE TABLE t (day TEXT, n INTEGER); INSERT INTO t VALUES ('a', 9)");
     shop.export('b');
-    t.regex(await shop.run('rows', LOAD, TO, '--overwrite'), /^2 .*does not say whether/);
-    t.regex(await shop.run('totals', TOTALS, TO, '--overwrite'), /^0 .*deletes the rows/);
-    t.is(shop.days(), 'b');
     t.regex(await shop.run('none', `${LOAD} WHERE n > 5`, TO, '--replace-rows'), /^0 /);
     t.is(shop.days(), '');
   });
@@ -138,4 +101,16 @@ test.serial('a table keeps its rows if no result can replace them', async (t) =>
   shop.export('b', 'd');
   t.regex(await shop.run('q', LOAD, TO, '--replace-rows', '--restart'), /^0 /);
   t.is(shop.days(), 'b');
+});
+
+test.serial('Python steps add to a table with rows only if they are told to', async (t) => {
+  const shop = new Shop(t, 'py');
+  shop.database.exec("CREATE TABLE t (day TEXT, n INTEGER); INSERT INTO t VALUES ('a', 9)");
+  shop.export('b');
+  shop.place.write('copy.py', "import rainstorm\nrainstorm.csv('export.csv').run()\n");
+  const refused = await shop.place.run(['run', 'copy.py', '-o', TO]);
+  t.regex(`${refused.code} ${oneLine(refused.stderr)}`, /^2 .*already has rows.*empty the table/);
+  t.is(shop.days(), 'a');
+  await shop.place.done(t, ['run', 'copy.py', '-o', `${TO}?again=append`]);
+  t.is(shop.days(), 'a b');
 });

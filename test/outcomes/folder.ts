@@ -12,6 +12,8 @@ import { LOG_VARIABLE } from './tap.ts';
 
 /** Collects what the commands have printed on stdout. */
 export const PRINTED = 'printed.txt';
+/** The exit code of a job that has dead letters. */
+const DEAD_LETTERS = 4;
 
 export const UNPATCHED: Program = { command: rainstormCommand(), env: largePages };
 
@@ -109,7 +111,8 @@ export class Folder {
   /** Like `control`, for a command that must succeed. Returns its stdout. */
   async ask(...words: string[]): Promise<string> {
     const { code, stdout, stderr } = await this.control(...words);
-    if (code !== 0) throw new Error(`${words.join(' ')} failed: ${stderr}`);
+    if (code !== 0 && code !== DEAD_LETTERS)
+      throw new Error(`${words.join(' ')} failed: ${stderr}`);
     return stdout;
   }
 
@@ -148,6 +151,5 @@ export class Folder {
 
 /** Nearly every input has a dead letter, so the table does not distinguish a run that ends with one from a success. */
 export function exitCodeOf({ child }: Command): number | null {
-  const endedWithDeadLetters = 4;
-  return child.exitCode === endedWithDeadLetters ? 0 : child.exitCode;
+  return child.exitCode === DEAD_LETTERS ? 0 : child.exitCode;
 }

@@ -1,9 +1,7 @@
 /** Checks `decide` against every line of `outcomes.txt`, on the facts that were recorded from whole jobs. */
 import test from 'ava';
-import { fault } from '../../src/core/index.ts';
 import { type Combination, nameOf, readTable } from './combination.ts';
 import { uncoveredPairs } from './coverage.ts';
-import { errorCodeIn } from './error-code.ts';
 import { readRecordings } from './facts-file.ts';
 import { type Outcome, parseOutcome, predict } from './predict.ts';
 import { REWORDED_SAMPLES, SAMPLES } from './sampled-lines.ts';
@@ -66,12 +64,4 @@ test('the table of outcomes has each combination once, and every pair of the mai
   t.is(new Set(table.map(({ combination }) => nameOf(combination))).size, table.length);
   for (const { combination, outcome } of table) t.regex(outcome, /^\d/, nameOf(combination));
   t.deepEqual(uncoveredPairs(table.map(({ combination }) => combination)), []);
-});
-
-test('the code of an error is found by its message', (t) => {
-  const printed = ({ message }: Error) => `job q starts\nrainstorm: ${message}\n`;
-  const failure = fault('JOB_FAILED', { name: 'q', reason: 'one\ntwo' });
-  t.is(errorCodeIn(printed(failure)), 'JOB_FAILED');
-  t.is(errorCodeIn(printed(fault('USAGE', { problem: 'no such flag' }))), 'USAGE');
-  t.is(errorCodeIn('job q starts\n'), null);
 });

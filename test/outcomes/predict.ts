@@ -62,8 +62,8 @@ function jobOf({ state, change }: Combination, start: StartPlan | undefined): st
   return start.role.rebuilt === null ? 'new job' : 'rebuilt';
 }
 
-function warns({ notes = [], code, backups = [] }: Decision): boolean {
-  const printed = [...notes, ...(code?.notes ?? []), ...backups.map(({ warning }) => warning)];
+function warns({ notes = [], code }: Decision): boolean {
+  const printed = [...notes, ...(code?.notes ?? [])];
   return printed.some((note) => note.startsWith('warning: '));
 }
 

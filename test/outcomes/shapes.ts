@@ -58,9 +58,8 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     parts: { spec: 'spec', destinations: 'destination', history: 'history', restore: 'restore' },
   },
   restore: { parts: { plan: 'job', saved: 'spec' } },
-  history: { parts: { previous: 'previous', runs: 'job', loads: 'load' } },
+  history: { parts: { previous: 'previous', runs: 'job' } },
   previous: { parts: { view: 'view', plan: 'job', sinks: 'output' } },
-  load: { parts: { spec: 'spec' } },
   output: { keep: '', parts: { sink: 'sink' } },
   view: {
     keep: 'job name state cause isPending destination',

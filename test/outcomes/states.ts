@@ -54,7 +54,7 @@ export async function prepare(scene: Scene, state: string): Promise<void> {
   if (!(state in STATES)) throw new Error(`unknown state ${state}`);
   await scene.source.add(...(state === 'fruitless' ? [FIRST_ROWS[2]] : FIRST_ROWS));
   await STATES[state](scene);
-  scene.folder.write(PRINTED, ''); // a resumed run prints all results again
+  scene.folder.write(PRINTED, ''); // only what the next run prints counts
 }
 
 /** Starts a job that does not end by itself, and waits until it has processed the first rows. */

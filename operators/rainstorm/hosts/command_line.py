@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 STDIN = '-'
 USAGE_ERROR = 2
 _OUTPUT_OPTIONS = ('-o', '--output')
+_OVERWRITE = '--overwrite'
 
 
 def apply_command_line(graph: Graph, files: Sequence[str]) -> Sequence[str]:
@@ -84,8 +85,11 @@ def _without_output(graph: Graph, words: list[str]) -> list[str]:
     if not output or any(sink.path == output for sink in graph.sinks):
         raise Unreadable(f'cannot write the results to {output!r}; pass -o a path that no other sink has')
     if output not in ('-', '/dev/stdout'):
+        is_occupied = os.path.isfile(output) and os.path.getsize(output) > 0
+        if is_occupied and _OVERWRITE not in others:
+            raise Unreadable(f'{output} already exists; choose another output file, or replace it with --overwrite')
         unnamed.path = output
-    return others
+    return [word for word in others if word != _OVERWRITE]
 
 
 def _only_files(words: list[str]) -> list[str]:

@@ -52,7 +52,6 @@ link.recv(1)
 """
 # The caller counts the failed records, and decides whether there are too many.
 _OPTIONS = ('--tasks', '1', '--quiet', '--max-dead-letters', str(2**53 - 1))
-_SETTINGS = {**PLAIN_ERRORS, 'RAINSTORM_TEMPORARY': '1'}
 _NOT_INHERITED = ('RAINSTORM_CLUSTER', 'RAINSTORM_HOSTS', 'RAINSTORM_FD')
 
 
@@ -133,7 +132,7 @@ class Relay:
                     stdin=subprocess.DEVNULL,
                     stdout=subprocess.DEVNULL,
                     stderr=subprocess.PIPE,
-                    env={**inherited, **_SETTINGS, 'PYTHON': sys.executable, 'TMPDIR': self.folder},
+                    env={**inherited, **PLAIN_ERRORS, 'PYTHON': sys.executable, 'TMPDIR': self.folder},
                     start_new_session=True,
                 )
             except OSError as error:

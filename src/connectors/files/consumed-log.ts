@@ -31,6 +31,15 @@ export function firstConsumedFile(
   });
 }
 
+/** Whether the live file begins with what was read of the newest file of `position`. */
+export function endsInLiveFile(search: LogSearch, position: FollowedPosition): Promise<boolean> {
+  const { former: _, bytesBefore: __, crcBefore: ___, ...newest } = position;
+  return search.among(async (files) => {
+    if (files.live === null || newest.offset === 0) return false;
+    return (await beginsWith(search, files, files.live, newest).catch(unlessReplaced)) === true;
+  });
+}
+
 /** Whether the log still has all that precedes `position`, apart from the files that a reader at `at` has finished. */
 export function hasUnreadFiles(
   search: LogSearch,

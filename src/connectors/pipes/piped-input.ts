@@ -71,20 +71,20 @@ export class PipedInput {
   }
 
   /**
-   * Reads the stream up to where what is stored for `job` ends (I2). A stream without a byte is none: then
-   * the job goes on with what it has, which ends there.
-   * @returns the bytes that the job has when there is no stream; null when there is one, or nothing is missing
-   * @throws STDIN_OTHER, STDIN_SHORT
+   * Reads the stream up to where what is stored for `job` ends (I2). A job that has stored all of it needs none.
+   * @throws STDIN_MISSING, STDIN_OTHER, STDIN_SHORT
    */
-  async goOn(job: string, source: number): Promise<number | null> {
+  async goOn(job: string, source: number): Promise<void> {
     const { fs } = this.#options;
     const name = pipedInputFileName(job, source);
     const stored = (await lengthOf(fs, name)) ?? 0;
     const isWhole = (await lengthOf(fs, pipedEndFileName(job, source))) !== null;
-    if (!(await this.#fill())) return isWhole ? null : stored;
+    if (!(await this.#fill())) {
+      if (isWhole || stored === 0) return;
+      throw fault('STDIN_MISSING', { stored, job: job.slice(0, 8) });
+    }
     if (stored > 0) await this.#compare(fs.read(name, { from: 0, to: stored }), stored);
     if (isWhole && (await this.#fill())) throw fault('STDIN_OTHER', { offset: stored });
-    return null;
   }
 
   /** Stores what the stream begins with for the job `job`, which is about to be submitted (I4). */

@@ -14,8 +14,6 @@ export interface TableFindings {
   readonly hasRows?: boolean;
   /** The columns of a unique key that rejects a repeated result (`repeat-guard.ts`). */
   readonly repeatGuard?: readonly string[];
-  /** Its database has a progress table, so some job has written there. */
-  readonly hasProgress?: true;
   /** The job whose results the table holds (`table-owner.ts`). */
   readonly owner?: { readonly id: string; readonly name: string; readonly restoredAs?: string };
   /** The table does not exist yet. Like `notNull`, `declared` and `sinkTypes`, it is set only for a query. */

@@ -156,11 +156,11 @@ export function checkNotReplaced(context: Context, delivered: number): void {
 export async function findOwner(
   table: Pick<SqlTable, 'id' | 'progress'>,
   database: { query(sql: string, values: string[]): Promise<readonly Record<string, unknown>[]> },
-): Promise<Pick<TableFindings, 'owner' | 'hasProgress'>> {
+): Promise<Pick<TableFindings, 'owner'>> {
   const sql = `SELECT job FROM ${table.progress} WHERE writer = $1`;
   const [row] = await database.query(sql, [rowOf(table)]);
-  if (row === undefined) return { hasProgress: true };
-  return { hasProgress: true, owner: parseOwner(String(row.job)) };
+  if (row === undefined) return {};
+  return { owner: parseOwner(String(row.job)) };
 }
 
 /** Reads the `job` column of the owner's row (1, 3). */

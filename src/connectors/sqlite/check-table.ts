@@ -17,7 +17,6 @@ import {
 } from '../sql/table-findings.ts';
 import { findOwner } from '../sql/table-owner.ts';
 import { keyColumns } from '../sql/table-settings.ts';
-import { isTemporaryNode } from '../sql/temporary-node.ts';
 import type { SqliteTable } from './sqlite-table.ts';
 import { declaredKey, folded, uniqueIndexes } from './table-schema.ts';
 import { viewProblems } from './views.ts';
@@ -64,8 +63,7 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
   const isExact = spec.apply || spec.isMaintained;
   const hasRows = async (): Promise<boolean> =>
     (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0;
-  if (!isExact && !context.takesQueryResults)
-    return isTemporaryNode(context.env) ? { ...common, hasRows: await hasRows() } : common;
+  if (!isExact && !context.takesQueryResults) return { ...common, hasRows: await hasRows() };
 
   const findings = findingsOf(spec, {
     id: table.id,

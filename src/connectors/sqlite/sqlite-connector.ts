@@ -2,12 +2,12 @@
 import { constants, existsSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { dirname, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import * as z from 'zod';
 import { fault, reasonOf } from '../../core/index.ts';
 import type { OpeningSink } from '../capabilities/tables.ts';
 import type { Connector, SinkConnector } from '../connector.ts';
-import { failed } from '../external/errors.ts';
+import { failed, invalid } from '../external/errors.ts';
 import { checkNodeVersion } from '../external/library.ts';
 import { SinkMemory } from '../sql/sink-memory.ts';
 import { tableContents } from '../sql/table-contents.ts';
@@ -46,11 +46,8 @@ const sink: SinkConnector<object, CheckedFile> = {
     const { file, table } = parseAddress(context);
     const path = resolve(context.baseDir, file);
     context.onAnswer?.(); // there is no server to wait for
+    refuseAmbiguousPath(context, path);
     const hasFile = await checkFile(context, path);
-    const remedy = relativeSpelling(context.url);
-    if (!hasFile && remedy !== null) {
-      context.note(`warning: ${context.url} creates ${path}; ${remedy}`);
-    }
     const existing = hasFile ? new SqliteTable(context, { path, table }) : null;
     const found = existing && (await checkTable(context, existing).finally(() => existing.close()));
     const host = hostname();
@@ -77,6 +74,16 @@ const sink: SinkConnector<object, CheckedFile> = {
     },
   },
 };
+
+/** A new file after three slashes is refused if it could also be created where SQLAlchemy would, below the job's folder. */
+function refuseAmbiguousPath(context: { url: string; baseDir: string }, path: string): void {
+  const remedy = relativeSpelling(context.url);
+  if (remedy === null || existsSync(path)) return;
+  const relative = join(context.baseDir, path);
+  if (relative === path || !existsSync(dirname(relative))) return;
+  const absolute = `sqlite:${path}/${parseAddress(context).table}`;
+  throw invalid(context, `it could mean ${path} or ${relative}; ${remedy}, or else ${absolute}`);
+}
 
 /** The folder of a local job may have been moved or copied since its check. */
 function pathOf(context: Context): string {

@@ -1,5 +1,6 @@
 /** Answers from `/proc` (proc(5)) and `statfs`. */
 import {
+  constants,
   existsSync,
   readdirSync,
   readFileSync,
@@ -49,6 +50,11 @@ export const linux: OperatingSystem = {
       .filter(({ hasExited }) => !hasExited),
   openFiles: () => LinuxOpenFiles.list(),
   descriptorPath: descriptorLink,
+  isAppending(descriptor) {
+    const info = unlessHidden(() => readFileSync(`/proc/self/fdinfo/${descriptor}`, 'utf8'));
+    const flags = /^flags:\s*([0-7]+)$/m.exec(info ?? '')?.[1];
+    return flags === undefined ? null : (Number.parseInt(flags, 8) & constants.O_APPEND) !== 0;
+  },
   isLocalDisk: (path) => LOCAL_DISKS.has(statfsSync(path).type),
   mayFoldNames: false,
   socketPathBytesMax: 107,

@@ -34,6 +34,8 @@ export interface OperatingSystem {
   openFiles(): Promise<OpenFiles | null>;
   /** A path that opens the file of `descriptor` again, even after it has been renamed. */
   descriptorPath(descriptor: number): string | null;
+  /** Whether `descriptor` was opened to append, as by `>>`. */
+  isAppending(descriptor: number): boolean | null;
   /** True only if no other kernel can change the file system of `path`. */
   isLocalDisk(path: string): boolean;
   /** Whether file names that differ only in case, or in the composition of accents, may mean one file. */

@@ -68,6 +68,7 @@ export const portable: OperatingSystem = {
       () => null, // P1
     ),
   descriptorPath: () => null,
+  isAppending: () => null,
   isLocalDisk: () => false, // P2
   mayFoldNames: true, // as APFS does by default
   socketPathBytesMax: SOCKET_PATH_BYTES_MAX,

@@ -10,7 +10,7 @@ import type { Facts, Role } from './facts.ts';
 export type Verb = 'run' | 'update' | 'retry' | 'rebuild' | 'rerun';
 
 export interface Permissions
-  extends Partial<Pick<SubmitRequest, 'restart' | 'savepoint' | 'ownOnly' | 'isTemporary'>>,
+  extends Partial<Pick<SubmitRequest, 'restart' | 'savepoint' | 'ownOnly'>>,
     Pick<UpdateRequest, 'replaceRows' | 'dropState' | 'keepState' | 'rebuild' | 'fromNow'> {
   readonly verb: Verb;
   readonly overwrite?: boolean | undefined;

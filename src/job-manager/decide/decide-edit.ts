@@ -150,9 +150,7 @@ export function decideInPlace(
   if (state === undefined) return { kind: 'inspect', topic: 'state' };
   if (state.kind === 'misfit') return orStartOver(state.misfit);
   const isRebuiltNext = oldRows.kind === 'rebuild';
-  const notes = isRebuiltNext
-    ? [`${oldRows.change}, so the job is rebuilt when it resumes`]
-    : oldRows.warnings;
+  const notes = isRebuiltNext ? [`${oldRows.change}, so the job is rebuilt when it resumes`] : [];
   return { kind: 'continue', code: state.code, isRebuiltNext, notes };
 }
 

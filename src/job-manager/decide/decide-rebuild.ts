@@ -80,8 +80,7 @@ function obstaclesToVersion(
   const { plan } = earlier;
   if (accepted !== undefined) {
     const replacing = replacingSinks(accepted.spec, role, permissions);
-    const mayReplace =
-      permissions.overwrite || permissions.replaceRows || permissions.inheritsReplacing;
+    const mayReplace = permissions.replaceRows || permissions.inheritsReplacing;
     const spec = mayReplace ? replacing : withoutInheritedReplacing(replacing, plan.spec);
     return obstaclesInPlan({ id: '', spec });
   }

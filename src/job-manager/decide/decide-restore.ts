@@ -15,7 +15,8 @@ import { type Fault, fault, present } from '../../core/index.ts';
 import { type JobPlan, type JobSpec, sinkSpecs } from '../../job/index.ts';
 import { listed } from '../runs/obstacles.ts';
 import { findingsOf } from '../runs/row-holders.ts';
-import { warningsOfEmptyQueries } from '../savepoints/empty-queries.ts';
+import type { Difference } from '../savepoints/continued-tables.ts';
+import { emptyResults } from '../savepoints/empty-queries.ts';
 import type { RestoreFacts } from '../savepoints/restore.ts';
 import type { Permissions } from './command.ts';
 import type { Facts } from './facts.ts';
@@ -44,9 +45,14 @@ export function decideRestore(facts: Facts, permissions: Permissions, start: Sta
     return { ...start, spec, isRebuiltNext: true, notes };
   }
   if (found.handoverProblem !== null) return refuse(mismatch(spec, found.handoverProblem));
-  const { warnings } = oldRows;
-  const queryWarnings = warningsOfEmptyQueries(found.saved, spec, warnings);
-  return { ...start, spec, notes: [...start.notes, ...found.notes, ...queryWarnings, ...warnings] };
+  const empty = emptyResults(found.saved, spec, permissions);
+  if (empty.length > 0) return refuse(...empty.map((problem) => mismatch(spec, problem)));
+  const warnings = permissions.keepState ? [] : found.differences.flatMap(warningOf);
+  return { ...start, spec, notes: [...start.notes, ...found.notes, ...warnings] };
+}
+
+function warningOf({ change, isElsewhere }: Difference): string[] {
+  return isElsewhere ? [`warning: ${change}; make sure that it has ended`] : [];
 }
 
 /** Refuses each table that another job has taken over since the savepoint (1). */
@@ -71,36 +77,28 @@ function judgeSavedRows(
   if (sinkVerdict.kind !== 'keep' || !saved.queries || !plan.spec.queries) return sinkVerdict;
   const job = { plan, written: [], canBeSaved: false };
   // Edited steps count as they do for any other command (3).
-  const stepVerdict = judgeOldRows(facts, job, { specs: [saved, plan.spec], edited, keepState });
-  if (stepVerdict.kind !== 'keep') return stepVerdict;
-  return { kind: 'keep', warnings: [...sinkVerdict.warnings, ...stepVerdict.warnings] };
+  return judgeOldRows(facts, job, { specs: [saved, plan.spec], edited, keepState });
 }
 
 interface Sinks extends Pick<RestoreFacts, 'differences'>, Pick<Permissions, 'keepState'> {
   readonly plan: JobPlan;
 }
 
-/**
- * Rebuilds the job if its sinks differ from the savepoint. If it cannot, each difference is a
- * refusal or a warning (2).
- */
+/** Rebuilds the job if its sinks differ from the savepoint, or else refuses it (2). */
 function judgeSinks(
   facts: Facts,
   { plan, differences, keepState }: Sinks,
 ): OldRows | Question | Refusal {
-  if (differences.length === 0) return { kind: 'keep', warnings: [] };
-  const obstacles = keepState ? ['--keep-state is set'] : findObstacles(facts, plan);
+  if (differences.length === 0 || keepState) return { kind: 'keep' };
+  const obstacles = findObstacles(facts, plan);
   if (!Array.isArray(obstacles)) return obstacles; // the input has to be inspected first
   if (obstacles.length === 0) return { kind: 'rebuild', change: differences[0].change };
-  const warnings: string[] = [];
-  const refusals: Fault[] = [];
-  for (const { change, isAllowed } of differences) {
-    const cause = `${change}, and is not rebuilt, because ${listed(obstacles)}`;
-    const remedy = `give it the rows that belong to this savepoint, use a newer one, or pass --keep-state to accept that ${RISK_OF_KEEPING_STATE}`;
-    if (isAllowed || keepState) warnings.push(`warning: ${cause}; ${RISK_OF_KEEPING_STATE}`);
-    else refusals.push(mismatch(plan.spec, `${cause}; ${remedy}`));
-  }
-  return refusals.length > 0 ? refuse(...refusals) : { kind: 'keep', warnings };
+  const remedy = `give it the rows that belong to this savepoint, use a newer one, or pass --keep-state to accept that ${RISK_OF_KEEPING_STATE}`;
+  const refusals = differences
+    .filter(({ isAllowed }) => !isAllowed)
+    .map(({ change }) => `${change}, and is not rebuilt, because ${listed(obstacles)}; ${remedy}`);
+  if (refusals.length === 0) return { kind: 'keep' };
+  return refuse(...refusals.map((problem) => mismatch(plan.spec, problem)));
 }
 
 function mismatch({ name }: JobSpec, problem: string): Fault {

@@ -15,7 +15,7 @@ import { type JobSpec, lookedUpSources, ownsRows, sinkSpecs } from '../../job/in
 import { destinationTaken, type Rival } from '../runs/known-jobs.ts';
 import { findingsOf } from '../runs/row-holders.ts';
 import { isQueried } from '../streams/limit-tasks.ts';
-import { judgeAddedRows, refusedRedelivery } from './added-rows.ts';
+import { obstaclesToAdding, refusedRedelivery } from './added-rows.ts';
 import { isRestore, type Permissions } from './command.ts';
 import { decideRestore } from './decide-restore.ts';
 import type { AcceptedFacts, Facts, OpenedFacts, Role } from './facts.ts';
@@ -66,7 +66,7 @@ export function decideStart(
   const start = { kind: 'fresh', destinations: files.destinations } as const;
   if (accepted === undefined) return { kind: 'inspect', topic: 'accepted', role, start, obstacles };
   const plan = startPlan(accepted, role, rivals);
-  return withObstacles(obstacles, decideSinks({ opened, accepted }, permissions, plan));
+  return withObstacles(obstacles, decideSinks({ ...facts, opened, accepted }, permissions, plan));
 }
 
 /** Accepting a restored job copies the whole savepoint, so its sinks are judged before that. */
@@ -140,33 +140,35 @@ function keptUrls({ delivered }: OpenedFacts, { kind, rebuilt }: Role): string[]
 
 /** Decides for each sink whether its rows are kept or replaced, and whether its table is altered. */
 function decideSinks(
-  { opened, accepted }: { readonly opened: OpenedFacts; readonly accepted: AcceptedFacts },
+  {
+    opened,
+    accepted,
+    outputs = [],
+  }: Facts & { readonly opened: OpenedFacts; readonly accepted: AcceptedFacts },
   permissions: Permissions,
   plan: StartPlan,
 ): Decision {
   const { role } = plan;
   const { history } = accepted;
   const replacing = replacingSinks(accepted.spec, role, permissions);
-  const kept = keptUrls(opened, role);
-  const added = judgeAddedRows(replacing, { role, history, kept }, permissions);
-  const fitted = fitTables(added.spec);
+  const fitted = fitTables(replacing);
   const spec = withHeldQueries(fitted.spec);
-  const previous = judgePreviousRun({ ...plan, spec }, history.previous, {
-    ...permissions,
+  const previous = judgePreviousRun({ ...plan, spec }, history.previous, permissions, {
     delivered: opened.delivered,
+    outputs,
   });
   const rebuiltUrls = role.rebuilt?.sinks.map(({ file }) => file) ?? [];
   const own = [...opened.delivered, ...rebuiltUrls];
   const obstacles = [
     ...sharedTargets({ id: '', spec }),
-    ...added.obstacles,
+    ...obstaclesToAdding(spec, role, keptUrls(opened, role)),
     ...(role.rebuilt === null ? [] : obstaclesInRetypedKeys(spec, history.previous?.plan.spec)),
     ...obstaclesToReplacing(spec, { own, history }, permissions),
     ...fitted.obstacles,
     ...previous.obstacles,
   ];
   if (obstacles.length > 0) return refuse(...obstacles);
-  const notes = [...previous.warnings, ...added.warnings, ...fitted.warnings, ...plan.notes];
+  const notes = [...previous.warnings, ...fitted.warnings, ...plan.notes];
   return { ...plan, spec, backups: previous.backups, notes };
 }
 

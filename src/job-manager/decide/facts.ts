@@ -153,20 +153,18 @@ export interface History {
   readonly runs: readonly JobPlan[];
   /** By URL, the name of a live job that writes there. */
   readonly writers: ReadonlyMap<string, string>;
-  /** The jobs that have read the same input, and have added rows to one of its tables. */
-  readonly loads: readonly EarlierLoad[];
 }
 
 export interface PreviousRun {
   readonly view: JobView;
   readonly plan: JobPlan;
-  /** Describes the input of this run that a new run may not see, for a warning. Null if nothing is gone. */
+  /** Describes the input of this run that a new run would lack. Null if nothing is gone. */
   readonly gone: string | null;
   /** For each sink of the new job, the sink of this run that wrote results to the same place, if any. */
   readonly sinks: readonly (JobSink | null)[];
   /** How much of its input stays in its outputs. Null unless it was an incremental load. */
   readonly loaded: Loaded | null;
-  /** The sources that the new job starts at their acknowledged position, and so without repeating a result. */
+  /** The sources that the new job starts after the records of this run, and so without repeating a result. */
   readonly continued?: readonly string[];
   /** A file that the new job would read again despite `again: new-files`, and send to a URL. */
   readonly reloaded: string | null;
@@ -174,10 +172,4 @@ export interface PreviousRun {
   readonly repeating: readonly RepeatingFile[];
   /** Whether the job has dead letters that such a change may be meant to repair. */
   readonly hasFailedRecords: boolean;
-}
-
-export interface EarlierLoad {
-  readonly spec: JobSpec;
-  /** The URLs of its tables, without options. */
-  readonly tables: readonly string[];
 }

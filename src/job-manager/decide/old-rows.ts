@@ -7,23 +7,20 @@
  *
  * 1. Any change of the job's scripts, arguments or variables counts, because a step may depend on all of them.
  * 2. A job that holds such rows is rebuilt. With `--keep-state`, the rows stay.
- * 3. If it cannot be rebuilt, a query keeps its rows as any stateful step does: each record is processed once, by the old
- *    code or by the new. Released programs rely on that. With steps that pass changes, before or after a query, the edit is
- *    refused instead, because they would have to retract rows that they have not made.
+ * 3. If it cannot be rebuilt, the edit is refused, because the results would mix rows of the old steps and the new.
  * 4. The digest of a query covers the text of its Python functions, but not what they import or read when they are called.
  *    So a change of anything but a script counts for them, and is refused like an edit of the query.
  */
 import { normalize } from 'node:path';
 import type { JobPlan, JobSpec } from '../../job/index.ts';
 import { isFollowed } from '../results/open-results.ts';
-import { listed, obstaclesToRebuild } from '../runs/obstacles.ts';
+import { obstaclesToRebuild } from '../runs/obstacles.ts';
 import { keepsRows, queriesAfterSteps, sinksAfterSteps } from '../runs/row-holders.ts';
 import type { EarlierJob, Facts } from './facts.ts';
 import { type Question, type Refusal, refuse } from './plan.ts';
 import { refusedRebuild } from './remedies.ts';
 
-const RUNS_TO_ITS_END =
-  'a bounded job is not rebuilt while it runs; use --restart to recompute them';
+const RUNS_TO_ITS_END = 'it is bounded and still running';
 
 export interface Edit {
   /** The job before and after the edit. Both count, because it may add the first step or remove the last. */
@@ -37,7 +34,7 @@ export interface Edit {
 }
 
 export type OldRows =
-  | { readonly kind: 'keep'; readonly warnings: readonly string[] }
+  | { readonly kind: 'keep' }
   | { readonly kind: 'rebuild'; readonly change: string };
 
 type Job = Pick<EarlierJob, 'plan' | 'written' | 'canBeSaved'>;
@@ -50,30 +47,23 @@ export function judgeOldRows(facts: Facts, job: Job, edit: Edit): OldRows | Ques
   const holder = holderOfOldRows(specs) ?? caller;
   if (holder === undefined && edit.isOutdated && !keepState)
     return { kind: 'rebuild', change: 'its sinks do not hold the results of its savepoint' };
-  if (holder === undefined || edited?.length === 0) return { kind: 'keep', warnings: [] };
+  if (holder === undefined || edited?.length === 0 || keepState) return { kind: 'keep' };
 
-  const obstacles = keepState ? [] : findObstacles(facts, plan);
+  const obstacles = findObstacles(facts, plan);
   if (!Array.isArray(obstacles)) return obstacles; // the input has to be inspected first
-  if (edited === null) {
-    // Code that cannot be compared may be unchanged, so it is rebuilt if possible, but never refused.
-    const change = `the savepoint does not say which steps made the rows of ${holder}`;
-    if (!keepState && obstacles.length === 0) return { kind: 'rebuild', change };
-    return { kind: 'keep', warnings: [`warning: ${change}; those rows are kept`] };
-  }
-
-  const changed = `${edited.join(', ')} ${edited.length === 1 ? 'has' : 'have'} changed`;
-  const change = `${changed}, and ${holder} holds rows that the old steps made`;
-  const warning = `warning: ${changed}, but ${holder} keeps the rows that the old steps made`;
-  if (keepState) return { kind: 'keep', warnings: [warning] };
-  // Old rows cannot stay if steps must retract them, or a query's functions may have changed (3, 4).
+  // The caller says how to rebuild a running job whose steps must retract rows, or whose functions have changed.
   const mustRebuild = caller !== undefined || specs.some(passesChanges);
-  if (mustRebuild && obstacles.length > 0)
-    return refuse(refusedRebuild({ kind: 'steps', change }, job, obstacles));
-  if (obstacles.length > 0)
-    return { kind: 'keep', warnings: [`${warning}, because ${listed(obstacles)}`] };
-  if (!mustRebuild && edit.isRunning && !isFollowed(plan))
-    return { kind: 'keep', warnings: [`${warning}, because ${RUNS_TO_ITS_END}`] };
-  return { kind: 'rebuild', change };
+  if (!mustRebuild && edit.isRunning && !isFollowed(plan) && obstacles.length === 0)
+    obstacles.push(RUNS_TO_ITS_END);
+  const change = describeChange(edited, holder);
+  if (obstacles.length === 0) return { kind: 'rebuild', change };
+  return refuse(refusedRebuild({ kind: 'steps', change }, job, obstacles));
+}
+
+function describeChange(edited: Edit['edited'], holder: string): string {
+  if (edited === null) return `the savepoint does not say which steps made the rows of ${holder}`;
+  const changed = `${edited.join(', ')} ${edited.length === 1 ? 'has' : 'have'} changed`;
+  return `${changed}, and ${holder} holds rows that the old steps made`;
 }
 
 /** Why `plan` cannot be rebuilt. Its sources are contacted only if nothing else stands in the way, since they may be down. */

@@ -28,7 +28,7 @@ export interface StartPlan {
   /** Unfinished jobs of other names that write one of its files, and are discarded. */
   readonly rivals: readonly JobView[];
   /** Files that are copied first, because their results may not be recomputed. */
-  readonly backups: readonly { readonly output: JobSink; readonly warning: string }[];
+  readonly backups: readonly JobSink[];
   /** A restored job takes over the tables and slots of the saved one, and is then rebuilt. */
   readonly isRebuiltNext: boolean;
   readonly notes: readonly string[];

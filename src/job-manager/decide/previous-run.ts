@@ -1,33 +1,35 @@
 /**
- * Protects the results of the previous run of a job's name from being lost or duplicated by a new run. The
- * verdict has obstacles (reasons to refuse the run), warnings, and files to back up.
+ * Protects the results of the previous run of a job's name from being lost or duplicated by a new run.
  *
- * 1. Results whose input is gone cannot be recomputed. A local file that has such results is copied before the new run
- *    replaces it.
- * 2. A run that reads the same input again and appends adds the same results again. Nothing can be taken back from a
- *    URL, so `--restart` alone does not start such a run there.
+ * 1. Results whose input is gone cannot be computed again, so replacing them needs `--restart`, `--overwrite` or
+ *    `--replace-rows`. A local file is copied first.
+ * 2. A run that reads the same input again and appends adds the same results again, which needs `--restart` or
+ *    `--overwrite`. For an unfinished run `--restart` is not enough, because it could resume instead.
  * 3. `again: new-files` never adds a file to a table or an archive twice. A run is refused if it would read a file that
- *    is loaded, or that a discarded run may have loaded in part.
- * 4. Without a previous run, the rows of a table may be another job's or those of a lost history, so that only warns.
+ *    is loaded, or that a discarded run may have loaded in part. Any other URL gets such a file with `--overwrite`.
+ * 4. Without a previous run, the rows of a table may be those of a lost history, so `again: new-files` needs `--restart`.
  */
-import { type Fault, fault } from '../../core/index.ts';
+import { type Fault, fault, isFault } from '../../core/index.ts';
 import {
   isPipe,
   isTable,
   isUpsert,
   type JobSpec,
+  lookedUpSources,
   ownsRows,
   readsNewFiles,
   type SinkSpec,
   sinkSpecs,
 } from '../../job/index.ts';
 import { hadOnlyFailed } from '../../leader/index.ts';
-import { isListener } from '../runs/consumed-input.ts';
-import { findingsOf, isAppendedTo, isReloadable } from '../runs/row-holders.ts';
+import { findingsOf, isAppendedTo, isReloadable, keepsRows } from '../runs/row-holders.ts';
 import type { Permissions } from './command.ts';
 import { judgeCorrectedFiles } from './corrected-files.ts';
-import type { PreviousRun } from './facts.ts';
+import type { Facts, OpenedFacts, PreviousRun } from './facts.ts';
 import type { StartPlan } from './plan.ts';
+
+/** The Python steps whose results depend on earlier records. */
+const ACCUMULATING_KINDS = ['aggregate', 'process', 'unique', 'join'];
 
 interface Verdict {
   readonly obstacles: Fault[];
@@ -35,93 +37,133 @@ interface Verdict {
   readonly backups: StartPlan['backups'][number][];
 }
 
+/** A sink of the new job, and what the user has permitted. */
+interface Target {
+  readonly plan: StartPlan;
+  readonly index: number;
+  readonly sink: SinkSpec;
+  /** An earlier run has sent results to its URL. */
+  readonly isDelivered: boolean;
+  readonly hasFile: boolean;
+  readonly overwrite: boolean;
+  /** The user has passed an option to start over. */
+  readonly mayStartOver: boolean;
+}
+
 export function judgePreviousRun(
-  { spec, role, destinations }: StartPlan,
+  plan: StartPlan,
   previous: PreviousRun | null,
-  { overwrite, delivered }: Permissions & { readonly delivered: readonly string[] },
+  permissions: Permissions,
+  { delivered, outputs }: Pick<OpenedFacts, 'delivered'> & Pick<Facts, 'outputs'>,
 ): Verdict {
+  const { spec, role } = plan;
+  const { overwrite = false, restart, replaceRows } = permissions;
+  const mayStartOver = Boolean(overwrite || restart || replaceRows);
   const verdict: Verdict = { obstacles: [], warnings: [], backups: [] };
   if (role.kind === 'version') return verdict;
-  // Without a previous run, the origin of existing rows is unknown, so only warn (4).
-  if (previous === null) return { ...verdict, warnings: warningsWithoutHistory(spec) };
-  const hasFoundAllInput = Boolean(role.rebuilt?.sources.length); // a rebuild checks that first
-  const gone = hasFoundAllInput ? null : previous.gone;
-  const reread = rereadSource(previous, spec, role.discardsWork);
-  const reloaded = role.rebuilt === null ? previous.reloaded : null;
-  const wasInterrupted = !hasEnded(previous) && previous.view.state !== 'cancelled';
+  if (previous === null)
+    return mayStartOver ? verdict : { ...verdict, obstacles: obstaclesWithoutHistory(spec) };
 
   if (role.rebuilt === null) {
     const corrected = judgeCorrectedFiles(spec, previous, delivered);
     verdict.obstacles.push(...corrected.obstacles);
     verdict.warnings.push(...corrected.warnings);
   }
+  const hasFoundAllInput = Boolean(role.rebuilt?.sources.length); // a rebuild checks that first
+  const gone = hasFoundAllInput ? null : previous.gone;
   for (const [index, sink] of sinkSpecs(spec).entries()) {
-    const { file, connector } = sink;
-    const isAddedTo = delivered.includes(file) && !isUpsert(sink) && !ownsRows(sink);
-    if (reloaded !== null && isAddedTo) {
-      // `again: new-files` never adds a file to a table twice (3).
-      if (findingsOf(sink).hasRows) {
-        verdict.obstacles.push(refusedReload(spec, previous, { file: reloaded, sink }));
-        continue;
-      }
-      if (!isTable(sink)) verdict.warnings.push(warningOfReload(reloaded, sink));
-    } else if (isAddedTo && previous.loaded === 'unknown' && role.rebuilt === null) {
-      verdict.warnings.push(
-        `warning: the previous run was not completed, and the results that it has sent stay in ${file}`,
-      );
-    }
-
+    const isDelivered = delivered.includes(sink.file);
+    const content = outputs?.[index]?.content;
+    const hasFile = content !== undefined && !isFault(content) && content.found !== null;
+    const target = { plan, index, sink, isDelivered, hasFile, overwrite, mayStartOver };
+    const obstacle = obstacleInLoad(target, previous) ?? obstacleToRepeating(target, previous);
+    if (obstacle !== null) verdict.obstacles.push(obstacle);
     const before = previous.sinks[index];
-    if (before === null || sink.replacesRows !== undefined) continue;
-    const keepsOldResults = connector
-      ? delivered.includes(file)
-      : hasEnded(previous) && destinations[index].earlier.kind === 'append';
-    const appends = !connector || isAppendedTo(sink);
-    if (!keepsOldResults) {
-      if (connector || gone === null) continue;
-      // Results whose input is gone are copied before they are replaced (1).
-      const warning = `warning: ${gone}, so this run replaces results in ${before.sink.file} that it may not recompute`;
-      verdict.backups.push({ output: before, warning });
-    } else if (isUpsert(sink)) {
-      if (gone !== null) verdict.warnings.push(warningOfLostRecords(gone, sink));
-    } else if (appends && reread !== null) {
-      // Results at a URL cannot be taken back, so `--restart` alone must not repeat them (2).
-      const hasConsent = overwrite || before.sink.again !== sink.again;
-      if (wasInterrupted && !hasConsent) verdict.obstacles.push(refusedRestart(previous, file));
-      verdict.warnings.push(warningOfDuplicates(reread, sink));
-    }
+    if (gone === null || before === null || !replacesResults(target, previous)) continue;
+    if (!mayStartOver)
+      verdict.obstacles.push(fault('RESULTS_IRREPLACEABLE', { gone, output: sink.file }));
+    else if (sink.connector === undefined) verdict.backups.push(before);
   }
   return verdict;
 }
 
+/** Whether the new run overwrites results of the previous one with values that depend on the earlier input (1). */
+function replacesResults(target: Target, previous: PreviousRun): boolean {
+  const { plan, sink, isDelivered } = target;
+  if (sink.connector === undefined) {
+    if (!target.hasFile) return false;
+    if (!keepsResults(target, previous)) return true;
+  } else {
+    if (!isDelivered || findingsOf(sink).hasRows === false) return false;
+    if (ownsRows(sink)) return true;
+  }
+  return isUpsert(sink) && hasState(plan.spec);
+}
+
+/** Whether a result may depend on more than one record. */
+function hasState({ stages, queries = [] }: JobSpec): boolean {
+  const steps = stages.flatMap(({ part }) => part?.details ?? []);
+  return (
+    queries.some(keepsRows) ||
+    steps.some(({ kind }) => ACCUMULATING_KINDS.includes(kind)) ||
+    stages.some(({ type, part }) => part === undefined && type === 'aggregate')
+  );
+}
+
+function keepsResults({ plan, index, sink, isDelivered }: Target, previous: PreviousRun): boolean {
+  if (sink.connector !== undefined) return isDelivered;
+  return hasEnded(previous) && plan.destinations[index].earlier.kind === 'append';
+}
+
+/** Refuses to append the results of the same input again (2). */
+function obstacleToRepeating(target: Target, previous: PreviousRun): Fault | null {
+  const { plan, index, sink, overwrite, mayStartOver } = target;
+  const before = previous.sinks[index];
+  if (before === null || sink.replacesRows !== undefined || isUpsert(sink)) return null;
+  const appends = sink.connector === undefined || isAppendedTo(sink);
+  if (!appends || !keepsResults(target, previous)) return null;
+  const source = rereadSource(previous, plan.spec);
+  const hasJustAskedToAppend = before.sink.again !== sink.again;
+  if (source === null || overwrite || hasJustAskedToAppend) return null;
+  const wasInterrupted = !hasEnded(previous) && previous.view.state !== 'cancelled';
+  if (wasInterrupted) return refusedRestart(previous, sink.file);
+  if (mayStartOver || findingsOf(sink).hasRows === false) return null;
+  const orReplace = sink.connector ? '' : ' --overwrite to replace them, or';
+  return fault('RESULTS_REPEATED', { source, output: sink.file, orReplace });
+}
+
+/** Refuses an incremental load that would repeat a file, or continue after a partly loaded one (3). */
+function obstacleInLoad(target: Target, previous: PreviousRun): Fault | null {
+  const { plan, sink, isDelivered, overwrite, mayStartOver } = target;
+  const { reloaded, loaded } = previous;
+  const { hasRows } = findingsOf(sink);
+  const isAddedTo = isDelivered && !isUpsert(sink) && !ownsRows(sink) && hasRows !== false;
+  if (!isAddedTo || plan.role.rebuilt !== null) return null;
+  if (reloaded === null) {
+    const isPartial = loaded === 'unknown' && !mayStartOver;
+    return isPartial ? fault('LOAD_INCOMPLETE', { name: plan.spec.name, url: sink.file }) : null;
+  }
+  if (hasRows) return refusedReload(plan.spec, previous, { file: reloaded, sink });
+  if (overwrite) return null;
+  const option = '--overwrite, which sends its results again';
+  return fault('FILE_LOADED_TWICE', {
+    name: plan.spec.name,
+    file: reloaded,
+    url: sink.file,
+    option,
+  });
+}
+
+/** (4) */
+function obstaclesWithoutHistory(spec: JobSpec): Fault[] {
+  if (!readsNewFiles(spec)) return [];
+  return sinkSpecs(spec)
+    .filter((sink) => !isUpsert(sink) && findingsOf(sink).hasRows)
+    .map(({ file }) => fault('LOAD_HISTORY_UNKNOWN', { name: spec.name, url: file }));
+}
+
 function hasEnded({ view }: PreviousRun): boolean {
   return view.state === 'finished' || view.state === 'stopped';
-}
-
-function warningOfReload(reloaded: string, { file }: SinkSpec): string {
-  return `warning: this run reads ${reloaded} again, so its results are sent to ${file} a second time`;
-}
-
-function warningOfLostRecords(gone: string, { file }: SinkSpec): string {
-  return `warning: ${gone}, so this run overwrites the results in ${file} with ones that lack those records`;
-}
-
-function warningOfDuplicates(reread: string, { file, connector }: SinkSpec): string {
-  const remedy = connector ? '' : '; --overwrite replaces them instead';
-  return `warning: this run reads ${reread} again, so results that the previous run wrote to ${file} are added a second time${remedy}`;
-}
-
-function warningsWithoutHistory(spec: JobSpec): string[] {
-  if (!readsNewFiles(spec)) return [];
-  const warnings: string[] = [];
-  for (const sink of sinkSpecs(spec)) {
-    const addsRows = !isUpsert(sink) && sink.replacesRows === undefined;
-    if (!addsRows || !findingsOf(sink).hasRows) continue;
-    warnings.push(
-      `warning: ${sink.file} has rows, but no earlier run of ${spec.name} is known here, so all files count as new and may be loaded a second time; see \`rainstorm help nightly-loads\``,
-    );
-  }
-  return warnings;
 }
 
 function canResume(previous: PreviousRun): boolean {
@@ -151,7 +193,7 @@ function refusedReload(
 }
 
 /** A source whose records the new run processes a second time. */
-function rereadSource(previous: PreviousRun, spec: JobSpec, restart: boolean): string | null {
+function rereadSource(previous: PreviousRun, spec: JobSpec): string | null {
   const { view, plan } = previous;
   if (readsNewFiles(spec) && hasEnded(previous)) return null;
   if (readsNewFiles(spec) && previous.loaded !== null) {
@@ -159,10 +201,12 @@ function rereadSource(previous: PreviousRun, spec: JobSpec, restart: boolean): s
     if (!repeatsDeliveredFile) return null;
   }
   // After a finished run, `again: append` is the user's statement that the files have new content.
+  const lookups = lookedUpSources(plan.spec);
   const reread = plan.spec.sources.filter(
-    ({ file, follow }) =>
-      (view.state !== 'finished' || restart || follow) && !previous.continued?.includes(file),
+    ({ file, follow, reload }, index) =>
+      (view.state !== 'finished' || follow) &&
+      !(lookups.includes(index) || reload !== undefined) &&
+      !(isPipe(file) || previous.continued?.includes(file)),
   );
-  const same = spec.sources.find(({ file }) => reread.some((source) => source.file === file));
-  return same === undefined || isPipe(same.file) || isListener(same.file) ? null : same.file;
+  return spec.sources.find(({ file }) => reread.some((old) => old.file === file))?.file ?? null;
 }

@@ -6,9 +6,7 @@
  * results again, and a *version* is a rebuild that runs beside that job until it has caught up.
  *
  * 1. A changing query and a mirror maintain all rows of their sink. They need consent if another job has filled it.
- * 2. Any other query keeps the rows of its table, unless the user passes `--replace-rows`. For a version, `--overwrite`
- *    means the same, except with `rainstorm run` into a table that is upserted. There the flag normally keeps the rows
- *    (`added-rows.ts`), so a script that always passes it must not start to delete them when its query is edited.
+ * 2. Any other query keeps the rows of its table, unless the user passes `--replace-rows`.
  * 3. A rebuild replaces what the rebuilt job has written, and no more: `--replace-rows` empties a table only once.
  */
 import { boundSink, type TableFindings } from '../../connectors/index.ts';
@@ -16,7 +14,6 @@ import { type Fault, fault } from '../../core/index.ts';
 import {
   ALL_ROWS,
   isTable,
-  isUpsert,
   type JobPlan,
   type JobSink,
   type JobSpec,
@@ -43,13 +40,14 @@ type Owner = NonNullable<TableFindings['owner']>;
 export function replacingSinks(spec: JobSpec, role: Role, permissions: Permissions): JobSpec {
   const { kind, rebuilt } = role;
   const isVersion = kind === 'version';
+  const isAskedToEmpty = permissions.replaceRows === true && (isVersion || rebuilt === null); // (3)
   const writers = isVersion ? (rebuilt?.writers ?? []) : [];
   const sinks = sinksOf({ id: '', spec }).map((output): SinkSpec => {
     const { sink } = output;
     const { rows, owners } = rebuilt?.sinks.find(({ file }) => file === sink.file) ?? {};
     const canEmpty = addsToTable(output) || isReloadable(spec);
     const inheritsTable = isVersion && owners !== undefined;
-    const shouldEmpty = inheritsTable || flagsAskToEmpty(sink, role, permissions);
+    const shouldEmpty = inheritsTable || isAskedToEmpty;
     const replacesRows = canEmpty && shouldEmpty ? ALL_ROWS : rows;
     return {
       ...sink,
@@ -60,17 +58,6 @@ export function replacingSinks(spec: JobSpec, role: Role, permissions: Permissio
   });
   const replacing = withSinks(spec, sinks);
   return isVersion ? withSwitchedFiles(replacing) : replacing;
-}
-
-/** Whether the flags of the command ask to delete all rows of the sink (rules 2 and 3). */
-function flagsAskToEmpty(
-  sink: SinkSpec,
-  { kind, rebuilt }: Role,
-  { verb, replaceRows, overwrite }: Permissions,
-): boolean {
-  if (kind !== 'version') return replaceRows === true && rebuilt === null;
-  if (replaceRows) return true;
-  return overwrite === true && (verb === 'update' || !isUpsert(sink));
 }
 
 /** Withdraws the right to delete rows that a flag gave to `old`, because each edit needs that flag again. */

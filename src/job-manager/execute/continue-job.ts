@@ -27,7 +27,7 @@ import { applyUpdate } from '../update/code-update.ts';
 import { loadState } from '../update/from-now.ts';
 import { admitCode } from '../update/loaded-code.ts';
 import { reloadChangedTables, reloadsByItself } from '../update/reload-tables.ts';
-import { afterDraining, warningsOfRecords } from '../update/stranded-records.ts';
+import { afterDraining } from '../update/stranded-records.ts';
 import type { ExecuteOptions } from './options.ts';
 import { forgetOthers } from './start-job.ts';
 
@@ -101,7 +101,6 @@ async function resume(
   const { job, name } = view;
   const atWork = !isResting(view.state);
   const notes = [...(await notesOnGrowth(fs, plan)), ...codeNotes];
-  if (!atWork) notes.push(...(await warningsOfRecords(fs, plan, known.record(job))));
   if (!atWork && known.record(job).draining)
     notes.push(`warning: ${name} was being stopped, so it reads no more input, and then ends`);
   else if (!atWork)

@@ -209,7 +209,10 @@ async function effectsOfStart(
   }
   const starting = saved === undefined ? 'start' : 'restore';
   const rebuilding = role.kind === 'version' ? 'new-version' : 'rebuild';
-  const notes = [...plan.backups.map(({ warning }) => `${warning}; a copy is kept`), ...plan.notes];
+  const notes = [
+    ...plan.backups.map(({ sink }) => `a copy of ${sink.file} is kept`),
+    ...plan.notes,
+  ];
   return { action: isRebuild ? rebuilding : starting, sources, views, sinks, notes };
 }
 

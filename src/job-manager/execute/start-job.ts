@@ -98,9 +98,10 @@ async function makeRoom(
   earlier: EarlierJob | null,
 ): Promise<string[]> {
   const warnings: string[] = [];
-  for (const { output, warning } of backups) {
+  for (const output of backups) {
     const copy = await keepCopy(output);
-    warnings.push(copy === null ? warning : `${warning}; a copy is kept as ${copy}`);
+    if (copy !== null)
+      warnings.push(`the input of the earlier results is gone, so a copy is kept as ${copy}`);
   }
   for (const rival of rivals) {
     await cancelJob(options, rival);

@@ -1,39 +1,27 @@
 /**
  * Finds out what other jobs have done to the sinks of a new job, so that `decide` can keep it from
- * duplicating or destroying their results. It looks at the earlier runs of the same name, at the live jobs
- * that write the same URLs, and at the jobs that have already loaded the same input into the same tables.
+ * duplicating or destroying their results. It looks at the earlier runs of the same name, and at the live
+ * jobs that write the same URLs.
  */
 
-import { resolve } from 'node:path';
 import { repeatingFiles, startsAtAcknowledged } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import {
-  isPipe,
-  type JobPlan,
-  type JobSink,
-  type JobSpec,
-  readsNewFiles,
-  sinksOf,
-  urlScheme,
-} from '../../job/index.ts';
+import { isPipe, type JobPlan, type JobSink, readsNewFiles, sinksOf } from '../../job/index.ts';
 import { isAcknowledged } from '../accept/continued-sources.ts';
 import { hasOpenLetters } from '../accept/earlier-letters.ts';
 import { loadedBy } from '../accept/seen-by.ts';
-import type { EarlierLoad, History, PreviousRun } from '../decide/facts.ts';
-import { deliveredUrls } from '../resolve/external-systems.ts';
-import { outputLength } from '../results/markers.ts';
-import { isFollowed } from '../results/open-results.ts';
+import type { History, PreviousRun } from '../decide/facts.ts';
+import { connectorHost, hasDelivered } from '../resolve/external-systems.ts';
+import { isExported, outputLength } from '../results/markers.ts';
 import { sinkWithFileOf } from '../runs/accept-destination.ts';
-import { consumedInput, isListener, positionOf } from '../runs/consumed-input.ts';
-import { goneInput } from '../runs/gone-input.ts';
-import { addsToTable, findingsOf, withoutOptions } from '../runs/row-holders.ts';
+import { goneInput, hasMovedOn } from '../runs/gone-input.ts';
 import { hasAddedRows } from '../stored/acknowledge.ts';
 import type { InspectOptions } from './options.ts';
 import { reloadedFile } from './reloaded-file.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
 
-export const NO_HISTORY: History = { previous: null, runs: [], writers: new Map(), loads: [] };
+export const NO_HISTORY: History = { previous: null, runs: [], writers: new Map() };
 
 export async function inspectHistory(options: InspectOptions, job: Job): Promise<History> {
   const { known } = options;
@@ -47,25 +35,28 @@ export async function inspectHistory(options: InspectOptions, job: Job): Promise
     if (name !== undefined) writers.set(sink.file, name);
   }
   const previous = await previousRun(options, job);
-  return { previous, runs, writers, loads: await earlierLoads(options, job) };
+  return { previous, runs, writers };
 }
 
-async function previousRun({ fs, known }: InspectOptions, job: Job): Promise<PreviousRun | null> {
+async function previousRun(options: InspectOptions, job: Job): Promise<PreviousRun | null> {
+  const { fs, known } = options;
   const view = known.named(job.spec.name).at(0);
   if (view === undefined) return null;
   const plan = known.planOf(view.job);
   const sinks: (JobSink | null)[] = [];
   for (const output of sinksOf(job)) {
     const before = isPipe(output.sink.file) ? null : sinkWithFileOf(plan, output);
-    const hasResults = before !== null && (await outputLength(fs, before));
-    sinks.push(hasResults ? before : null);
+    sinks.push(before !== null && (await hasResults(fs, before)) ? before : null);
   }
   // A version and a restored job continue the input, so nothing of it is lost to them.
   const startsOver = job.spec.replaces === undefined && job.spec.savepoint === undefined;
   const hasUrls = sinksOf(job).some(({ sink }) => sink.connector !== undefined);
   const loaded = await loadedBy(fs, known, plan);
   const reloaded = hasUrls ? await reloadedFile(fs, job, { view, plan, sinks, loaded }) : null;
-  const continued = await continuedSources(fs, job, plan);
+  const continued = [
+    ...(await continuedSources(fs, job, plan)),
+    ...(await passedSources(fs, job, plan)),
+  ];
   const repeating = readsNewFiles(job.spec) ? await repeatingFiles(fs, job) : [];
   return {
     view,
@@ -76,8 +67,15 @@ async function previousRun({ fs, known }: InspectOptions, job: Job): Promise<Pre
     repeating,
     ...(continued.length > 0 && { continued }),
     hasFailedRecords: repeating.length > 0 && (await hasOpenLetters(fs, plan)),
-    gone: startsOver ? await goneInput(fs, plan) : null,
+    gone: startsOver ? await goneInput(fs, plan, connectorHost(options, job.id)) : null,
   };
+}
+
+/** The output log of an ended job is removed after its retention, but the marks of its delivery stay. */
+async function hasResults(fs: FileSystem, output: JobSink): Promise<boolean> {
+  const length = await outputLength(fs, output);
+  if (length !== null) return length > 0;
+  return (await isExported(fs, output)) || hasDelivered(fs, output);
 }
 
 /** The sources of which `job` reads no record whose results `previous` has added to an external sink. */
@@ -88,42 +86,14 @@ async function continuedSources(fs: FileSystem, job: Job, previous: JobPlan): Pr
   return isClean ? sources.map(({ file }) => file) : [];
 }
 
-/** The jobs that have read the same input as `job`, and added rows to a table to which it would add too. */
-async function earlierLoads({ fs, known }: InspectOptions, job: Job): Promise<EarlierLoad[]> {
-  const { spec } = job;
-  const filled = sinksOf(job)
-    .filter((output) => addsToTable(output) && findingsOf(output.sink).hasRows)
-    .map(({ sink }) => withoutOptions(sink.file));
-  const hasUnrepeatableInput = spec.sources.some(({ file }) => isPipe(file) || isListener(file));
-  if (filled.length === 0 || hasUnrepeatableInput) return [];
-  const loads: EarlierLoad[] = [];
-  for (const earlier of known.plans()) {
-    if (!readsAllOf(spec, earlier.spec) && !readsAllOf(earlier.spec, spec)) continue;
-    const tables = (await deliveredUrls(fs, earlier)).map(withoutOptions);
-    if (!tables.some((table) => filled.includes(table))) continue;
-    if (await hasSameInput(fs, earlier, spec)) loads.push({ spec: earlier.spec, tables });
+/** The sources from which `previous` has read only records that `job` will not get. */
+async function passedSources(fs: FileSystem, job: Job, previous: JobPlan): Promise<string[]> {
+  const passed: string[] = [];
+  for (const [index, { file, follow }] of previous.spec.sources.entries()) {
+    const now = job.spec.sources.find((source) => source.file === file);
+    const isAlike =
+      now?.connector?.options.start === previous.spec.sources[index].connector?.options.start;
+    if (follow && now && isAlike && (await hasMovedOn(fs, previous, index))) passed.push(file);
   }
-  return loads;
-}
-
-/**
- * Whether the input still has the content that `earlier` read. Equal names do not show that: a file may
- * have been replaced, and a database table may have got the next day's rows.
- */
-async function hasSameInput(fs: FileSystem, earlier: JobPlan, spec: JobSpec): Promise<boolean> {
-  if (earlier.spec.name === spec.name && isFollowed(earlier)) return true;
-  if (spec.sources.some(({ file }) => urlScheme(file))) return false;
-  const hasLogs = (await positionOf(fs, earlier, 0)) !== null;
-  return hasLogs && (await consumedInput(fs, earlier, { comparesAll: true })).gone.length === 0;
-}
-
-/**
- * Whether `spec` reads every source of `other`. A subset counts as the same load, because an edit may add
- * or remove a join. A mere overlap does not, because different loads may join the same table.
- */
-function readsAllOf(spec: JobSpec, other: JobSpec): boolean {
-  const namesOf = ({ sources, baseDir }: JobSpec): string[] =>
-    sources.map(({ file }) => (urlScheme(file) ? file : resolve(baseDir, file)));
-  const own = new Set(namesOf(spec));
-  return namesOf(other).every((name) => own.has(name));
+  return passed;
 }

@@ -41,10 +41,9 @@ export async function checkSystems(
     ...sinks[i],
     ...(connector && { connector }),
   }));
-  const warnings =
-    only === 'sources' ? [] : await checkOwnArchives({ id, spec: checked }, streams, host);
+  if (only !== 'sources') await checkOwnArchives({ id, spec: checked }, host);
   return {
     spec: withSinks({ ...spec, sources: checked.sources }, tagged),
-    notes: [...notes, ...warnings],
+    notes,
   };
 }

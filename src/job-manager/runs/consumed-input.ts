@@ -66,6 +66,24 @@ export async function consumedInput(
   }
 }
 
+/** Whether all that the job has read from a single followed log has been rotated away or replaced. */
+export async function hasOtherContent(
+  fs: FileSystem,
+  plan: JobPlan,
+  index: number,
+): Promise<boolean> {
+  const position = await positionOf(fs, plan, index);
+  if (position === null) return false;
+  const log = { name: plan.spec.sources[index].file, position };
+  const kernels = new KernelPool({ threads: 0, log: silentLog });
+  try {
+    const { routes } = new SourceRoutes(plan, index, []);
+    return !(await new ConsumedLogs({ plan, index, kernels, routes }, [log]).isInLiveFile(log));
+  } finally {
+    await kernels.close();
+  }
+}
+
 /** Whether the job rebuilds another one, and has not yet read as far as that one. */
 export async function isRereading(fs: FileSystem, plan: JobPlan): Promise<boolean> {
   for (const [index, { isReread, connector }] of plan.spec.sources.entries()) {

@@ -32,7 +32,6 @@ import {
   walFileName,
 } from '../../job/index.ts';
 import { hasResults } from '../results/markers.ts';
-import { goneInput } from './gone-input.ts';
 import {
   digestsOf,
   type JobFiles,
@@ -75,7 +74,7 @@ export async function noteOnScripts(
   if (changed.length === 0) return null;
   const have = changed.length === 1 ? 'has' : 'have';
   const names = changed.map(normalize).join(', ');
-  const advice = await restartAdvice(fs, plan);
+  const advice = restartAdvice(plan);
   return `warning: ${names} ${have} changed since this job started, so the results so far come from the old version${advice}`;
 }
 
@@ -96,14 +95,12 @@ async function recordUnaddressed(
     Object.fromEntries(Object.entries(version).map(([file, own]) => [file, digests[own] ?? own]));
 }
 
-/** Recommends `--restart`, unless that would duplicate results or lose them. */
-async function restartAdvice(fs: FileSystem, plan: JobPlan): Promise<string> {
+/** Recommends `--restart`, unless that would duplicate results. */
+function restartAdvice(plan: JobPlan): string {
   const appendsExternally = sinkSpecs(plan.spec).some((sink) => sink.connector && !isUpsert(sink));
   if (appendsExternally) return '';
-  const gone = await goneInput(fs, plan);
-  return gone === null
-    ? '; use --restart to recompute them'
-    : `; --restart would discard them, but ${gone}`;
+  const isFollowed = plan.spec.sources.some(({ follow }) => follow);
+  return `; use --restart to recompute them${isFollowed ? ' from the input that is left' : ''}`;
 }
 
 /** The scripts that differ from those that the job last ran. */

@@ -5,8 +5,7 @@
  * since the savepoint, it would stay wrong. The job then computes all results again if it can. If it cannot,
  * only these differences are allowed:
  *
- * 1. A new sink that continues no changing results, such as that of a new query. It gets the later results, like that of
- *    any new step.
+ * 1. A sink of a query whose state the user has dropped. It gets the later results.
  * 2. An unchanged table of a saved job that may still be running elsewhere, and can write until the restored one starts.
  */
 import type { SubmitRequest } from '../../api/index.ts';
@@ -30,6 +29,8 @@ export interface Difference {
   readonly change: string;
   /** The job may continue without a rebuild (1, 2). */
   readonly isAllowed: boolean;
+  /** The only doubt is whether the saved job still runs (2). */
+  readonly isElsewhere?: true;
 }
 
 /** The database tables whose rows a followed query maintains. */
@@ -68,11 +69,18 @@ async function differenceOf(options: Options, output: JobSink): Promise<Differen
   // The savepoint itself holds the rows of a file.
   if (connector === undefined && carried && carried.sink.connector === undefined) return null;
   const before = predecessorOf(options, output) ?? sameTarget;
-  if (before === undefined) return { change: `${file} ${LACKS_ROWS}`, isAllowed: true };
+  if (before === undefined) {
+    const isDropped = options.dropState?.some((step) => step === changingQueryOf(output)?.step);
+    return { change: `${file} ${LACKS_ROWS}`, isAllowed: isDropped === true };
+  }
   const change = await changeOf(options, { before, output });
   if (change !== null) return { change: `${file} ${change}`, isAllowed: false };
   if (sameTarget === undefined || !isTable(output.sink) || isAccountedFor(options)) return null;
-  return { change: `${file} may still be written by the saved job`, isAllowed: true };
+  return {
+    change: `${file} may still be written by the saved job`,
+    isAllowed: true,
+    isElsewhere: true,
+  };
 }
 
 /** The saved sink whose changing results `output` continues. */

@@ -1,32 +1,27 @@
-/** Warns of the results of a restored job that will lack the input from before its savepoint. */
-import { type JobSpec, sinkSpecs } from '../../job/index.ts';
+/** Finds the results of a restored job that would lack the input from before its savepoint. */
+import type { SubmitRequest } from '../../api/index.ts';
+import type { JobSpec } from '../../job/index.ts';
+import { keepsRows } from '../runs/row-holders.ts';
 
-const REMEDY = 'to include the earlier input, start over with --restart and without --from';
+const REMEDY =
+  'pass --keep-state to accept that, or start over with --restart and without --from to include the earlier input';
 
-/** Warns of each new query and each new maintained table, unless a `given` warning already names that table. */
-export function warningsOfEmptyQueries(
+/** Describes each new stateful query, unless the user has accepted that it starts empty. */
+export function emptyResults(
   saved: JobSpec,
   spec: JobSpec,
-  given: readonly string[],
+  { keepState, dropState = [] }: Pick<SubmitRequest, 'keepState' | 'dropState'>,
 ): string[] {
+  if (keepState) return [];
   const before = saved.queries ?? [];
   const now = spec.queries ?? [];
   const renamed = before.filter((old) => now.every(({ step }) => step !== old.step));
-  const added = now.filter(
-    ({ step, digest }) =>
-      before.every((old) => old.step !== step) && renamed.every((old) => old.digest !== digest),
+  const added = now
+    .filter((query) => keepsRows(query) && !dropState.includes(query.step))
+    .filter(({ step }) => before.every((old) => old.step !== step))
+    .filter(({ digest }) => renamed.every((old) => old.digest !== digest));
+  return added.map(
+    ({ step }) =>
+      `the query ${step} is new and would start empty, so its results would lack what was read before the savepoint; ${REMEDY}`,
   );
-  const tables = sinkSpecs(spec)
-    .filter((sink) => sink.isMaintained && sinkSpecs(saved).every(({ file }) => file !== sink.file))
-    .filter(({ file }) => !given.some((warning) => warning.startsWith(`warning: ${file} `)));
-  return [
-    ...added.map(
-      ({ step }) =>
-        `warning: the query ${step} is new and starts empty, so its results lack what was read before the savepoint; ${REMEDY}`,
-    ),
-    ...tables.map(
-      ({ file }) =>
-        `warning: ${file} is new, and gets only the rows that change after the savepoint; ${REMEDY}`,
-    ),
-  ];
 }

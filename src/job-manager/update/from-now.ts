@@ -31,7 +31,7 @@ import { adoptPackage } from '../package/job-package.ts';
 import { checkSpec } from '../resolve/check-spec.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
-import { queriesAfterSteps, sinksAfterSteps } from '../runs/row-holders.ts';
+import { sinksAfterSteps } from '../runs/row-holders.ts';
 import { checkState, statefulSteps } from './check-state.ts';
 import {
   type CheckedCode,
@@ -52,7 +52,7 @@ import {
 } from './graph-changes.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
 import { obstaclesAfterFailure, repairMode } from './repair.ts';
-import { warningsOfLetters } from './stranded-letters.ts';
+import { obstaclesInLetters } from './stranded-letters.ts';
 import { obstaclesInChannels, obstaclesInRounds } from './stranded-records.ts';
 import { readWritten } from './written-job.ts';
 
@@ -133,6 +133,7 @@ export async function inspectFromNow(
     ...obstaclesAfterFailure(record, edits),
     ...obstaclesInRemovedStages(stored, spec),
     ...(await obstaclesInChannels(fs, record, spec, dropState)),
+    ...(await obstaclesInLetters(fs, planJob(job, stored), plan)),
     ...(await obstaclesInRounds(fs, record, edits)),
     ...(await obstaclesInGraph(options, stored, plan)),
     ...(await obstaclesInSinks({ id: job, spec, fs }, host, edits)),
@@ -140,12 +141,7 @@ export async function inspectFromNow(
   ];
   if (stored.names === 'hydfs' && obstacles.length === 0 && needsNewNodes(stored, spec, edits))
     options.leader.requireFeature('edited-graphs', 'apply this edit with --from-now');
-  const notes = [
-    ...(await notesOnChanges(fs, stored, plan)),
-    ...planned.warnings,
-    ...tableNotes,
-    ...warningsOfSteps(spec),
-  ];
+  const notes = [...notesOnChanges(stored, plan), ...planned.warnings, ...tableNotes];
   const code: CheckedCode = {
     spec,
     written: planned.written === before ? null : planned.written,
@@ -161,12 +157,11 @@ export async function inspectFromNow(
   return { parts, obstacles, independent, code: obstacles.length === 0 ? code : null };
 }
 
-async function notesOnChanges(fs: FileSystem, stored: JobSpec, plan: JobPlan): Promise<string[]> {
+function notesOnChanges(stored: JobSpec, plan: JobPlan): string[] {
   return [
     ...notesOnGraph(graphChanges(stored, plan)),
     ...notesOnDatabases(stored, plan),
     ...notesOnSteps(stored, plan.spec),
-    ...(await warningsOfLetters(fs, planJob(plan.id, stored), plan)),
   ];
 }
 
@@ -261,12 +256,4 @@ function unknownNames(
       problem: `--drop-state ${name} names no view, output or stateful step`,
       remedy: `name one of ${[...new Set(known)].join(', ')}`,
     }));
-}
-
-/** The engine cannot tell whether a step has changed along with the query in its file. */
-function warningsOfSteps(spec: JobSpec): string[] {
-  return queriesAfterSteps(spec).map(
-    (step) =>
-      `warning: if the steps before the query ${step} have changed, its state and its open windows keep the rows that the old steps made`,
-  );
 }

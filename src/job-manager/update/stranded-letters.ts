@@ -3,15 +3,14 @@ import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   type DeadLetterLine,
   deadLettersFileName,
+  type EditObstacle,
   inputsOf,
   isRejected,
   isRemovedStage,
-  isRetried,
   type JobPlan,
+  openLetterFilter,
   readDeadLetters,
-  readRetries,
   rejectingSink,
-  retriesFileName,
   stageNamed,
 } from '../../job/index.ts';
 
@@ -26,27 +25,25 @@ export function isStranded(plan: JobPlan, letter: DeadLetterLine): boolean {
   return isRemovedStage(spec, stage) || source?.isRemoved === true;
 }
 
-export async function warningsOfLetters(
+export async function obstaclesInLetters(
   fs: FileSystem,
   before: JobPlan,
   after: JobPlan,
-): Promise<string[]> {
+): Promise<EditObstacle[]> {
   const letters = deadLettersFileName(after.id);
-  const retries = retriesFileName(after.id);
   if (after.spec.editedGraph === undefined || !(await lengthOf(fs, letters))) return [];
-  const entries = (await lengthOf(fs, retries)) ? await readRetries(fs.read(retries)) : [];
+  const isOpen = await openLetterFilter(fs, after.id);
   let number = 0;
   let count = 0;
   for await (const letter of readDeadLetters(fs.read(letters))) {
     number += 1;
-    if (hasTarget(before, letter) && !hasTarget(after, letter) && !isRetried(entries, number))
-      count += 1;
+    if (hasTarget(before, letter) && !hasTarget(after, letter) && isOpen(number)) count += 1;
   }
   if (count === 0) return [];
   const subject = count === 1 ? '1 dead letter belongs' : `${count} dead letters belong`;
-  return [
-    `warning: ${subject} to what this edit removes; \`rainstorm dlq retry ${after.spec.name}\` covers such records only before the edit`,
-  ];
+  const problem = `${subject} to what it removes, and could never be retried`;
+  const remedy = `first run \`rainstorm dlq retry ${after.spec.name}\` or \`rainstorm dlq dismiss ${after.spec.name}\``;
+  return [{ problem, remedy }];
 }
 
 function hasTarget(plan: JobPlan, letter: DeadLetterLine): boolean {

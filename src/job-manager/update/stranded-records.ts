@@ -120,20 +120,6 @@ export async function obstaclesInRounds(
   return [{ problem, remedy }];
 }
 
-/** For a job that is about to resume. */
-export async function warningsOfRecords(
-  fs: FileSystem,
-  plan: JobPlan,
-  record: JobRecord,
-): Promise<string[]> {
-  const isRemoved = (stage: number): boolean => isRemovedStage(plan.spec, stage);
-  const stages = await stagesWithInput(fs, plan, record, isRemoved);
-  return stages.map(
-    (name) =>
-      `warning: the stage ${name} was removed before it had processed all records, so its outputs may lack their last results`,
-  );
-}
-
 /** The names of the wanted stages that have input left, or may have because their logs are changing. */
 async function stagesWithInput(
   fs: FileSystem,

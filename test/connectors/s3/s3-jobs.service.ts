@@ -451,7 +451,7 @@ s3Test('a filter on partition columns skips the other objects', async (t, place)
 });
 
 s3Test(
-  'earlier parts in its output are no history for a job, and a source warns',
+  'earlier parts in its output are neither a history nor a source for a job',
   async (t, place) => {
     const row = '{"id":1,"ts":"2026-03-01T10:00:00Z"}\n';
     const part = `own/out/part-${'0'.repeat(32)}_k0-0.jsonl`;
@@ -460,14 +460,16 @@ s3Test(
     const query = `FROM timed('${s3.url('own/in.jsonl')}', 'ts', history := '${archive}', key := 'id')`;
     const { code, stderr } = await place.run(['sql', query, '-o', url]);
     t.is(code, 2, stderr);
-    t.regex(stderr, /the job writes to the folder s3:\/\/test\/own\/out\/,/);
+    t.regex(stderr, /s3:\/\/test\/own\/out\/ includes earlier results/);
 
-    const sources = ['own/', 'own/**/*.jsonl', part].map((key) => ({ url: s3.url(key) }));
-    const said = await place.done(t, place.job({ sources, stages: [same], sink: { url } }));
-    t.deepEqual(said.match(/\S+(?= includes earlier results)/g), [
-      's3://test/own/**/*.jsonl',
-      `s3://test/${part}`,
-    ]);
+    const copy = (key: string) =>
+      place.run(place.job({ sources: [{ url: s3.url(key) }], stages: [same], sink: { url } }));
+    for (const key of ['own/**/*.jsonl', part]) {
+      const refused = await copy(key);
+      t.is(refused.code, 2);
+      t.true(refused.stderr.includes(`s3://test/${key} includes earlier results`), refused.stderr);
+    }
+    t.is((await copy('own/')).code, 0);
   },
 );
 

@@ -1,6 +1,6 @@
 /** The SQLite sink, read back by Python. */
-import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { sqliteConnector } from '../../../src/connectors/sqlite/sqlite-connector.ts';
@@ -24,11 +24,18 @@ function database(t: ExecutionContext): Database & { path: string } {
 
 testTableSink('SQLite', null, database);
 
-test('a new SQLite file after three slashes is reported, since SQLAlchemy reads that path as relative', async (t) => {
+test('a new SQLite file after three slashes is refused if SQLAlchemy could create it elsewhere', async (t) => {
   const place = new Place(t);
   const url = `sqlite://${place.path('out.db')}/t`;
-  const stderr = await place.done(t, ['sql', 'SELECT 1 AS n', '-o', url]);
-  t.true(stderr.includes(`warning: ${url} creates ${place.path('out.db')}; for a relative path`));
+  const relative = dirname(place.path(place.path('out.db').slice(1)));
+  mkdirSync(relative, { recursive: true });
+  const ambiguous = await place.run(['sql', 'SELECT 1 AS n', '-o', url]);
+  t.is(ambiguous.code, 2);
+  t.true(ambiguous.stderr.includes(`or else sqlite:${place.path('out.db')}/t`), ambiguous.stderr);
+  t.false(existsSync(place.path('out.db')));
+  rmSync(relative, { recursive: true });
+  t.notRegex(await place.done(t, ['sql', 'SELECT 1 AS n', '-o', url]), /warning/);
+  t.true(existsSync(place.path('out.db')));
   const missing = place.path('missing/out.db');
   const refused = await place.start(['sql', 'SELECT 1 AS n', '-o', `sqlite://${missing}/t`]).ended;
   t.true(refused.stderr.includes(`for a relative path, write sqlite:${missing.slice(1)}/t`));

@@ -112,14 +112,23 @@ rainstorm.jsonl().to(table).run()""")
         with closing(sqlite3.connect('shop.db')) as database:
             self.assertEqual(sorted(database.execute('SELECT * FROM names')), [(1, 'new'), (2, 'kept')])
 
-    def test_added_rows_and_a_killed_engine_are_reported(self):
+    def test_a_table_with_rows_is_refused(self):
+        Path('in.jsonl').write_text('{"n": 0}\n')
+        program = "import rainstorm; rainstorm.jsonl('in.jsonl').run(output='sqlite:shop.db/loaded')"
+        runs = [subprocess.run([sys.executable, '-Bc', program], capture_output=True, text=True) for _ in range(2)]
+        self.assertEqual([run.returncode for run in runs], [0, 1])
+        self.assertRegex(runs[1].stderr, '(?s)loaded already has rows.*again=append')
+        with closing(sqlite3.connect('shop.db')) as database:
+            self.assertEqual(database.execute('SELECT * FROM loaded').fetchall(), [(0,)])
+
+    def test_a_killed_engine_is_reported(self):
         Path('rainstorm').write_text(f'#!/bin/sh\n{shlex.quote(shutil.which("rainstorm"))} "$@"\nkill -9 $$\n')
         Path('rainstorm').chmod(0o755)
         Path('in.jsonl').write_text('{"n": 0}\n')
-        program = "import rainstorm; rainstorm.jsonl('in.jsonl').run(output='sqlite:shop.db/numbers')"
+        program = "import rainstorm; rainstorm.jsonl('in.jsonl').run(output='sqlite:shop.db/numbers?again=append')"
         env = {**os.environ, 'PATH': os.pathsep.join((os.getcwd(), os.environ['PATH']))}
         done = subprocess.run([sys.executable, '-Bc', program], env=env, capture_output=True, text=True)
-        self.assertRegex(done.stderr, 'numbers already has rows.*\nthe engine ended with code -9')
+        self.assertIn('the engine ended with code -9', done.stderr)
         self.assertEqual(done.returncode, 1)
 
     def test_a_failed_run_keeps_the_file_that_the_engine_would_replace(self):

@@ -75,6 +75,16 @@ class Programs(unittest.TestCase):
         self.assertEqual(self.python('job.py', '-o', 'out.txt', 'stops.txt'), (0, ''))
         self.assertEqual((self.path / 'out.txt').read_text(), 'pier\n')
 
+    def test_an_output_file_is_replaced_only_with_overwrite(self):
+        self.write('job.py', JOB)
+        self.write('out.txt', 'mine\n')
+        code, said = self.python('job.py', 'stops.txt', '-o', 'out.txt')
+        self.assertNotEqual(code, 0)
+        self.assertIn('replace it with --overwrite', said)
+        self.assertEqual((self.path / 'out.txt').read_text(), 'mine\n')
+        self.assertEqual(self.python('job.py', 'stops.txt', '-o', 'out.txt', '--overwrite'), (0, ''))
+        self.assertEqual((self.path / 'out.txt').read_text(), 'pier\n')
+
     def test_branches_are_written_one_after_another(self):
         lines = (
             "import rainstorm\nstops = rainstorm.lines('stops.txt')",

@@ -24,7 +24,6 @@ import {
 } from '../../sql/table-findings.ts';
 import { findOwner } from '../../sql/table-owner.ts';
 import { keyColumns, PROGRESS_TABLE } from '../../sql/table-settings.ts';
-import { isTemporaryNode } from '../../sql/temporary-node.ts';
 import { parseAddress, quoteTable } from '../client/address.ts';
 import {
   databaseIdentity,
@@ -143,14 +142,14 @@ async function checkTarget(
   if (deletesRows && !mayBeStale(context) && !(await may('DELETE'))) {
     throw failed(context, 'the user lacks the DELETE privilege on the table; grant it');
   }
-  // The present rows, and the job that wrote them, matter only to a sink that may replace or repeat them.
-  const mayRepeat = context.takesQueryResults || isTemporaryNode(context.env);
-  const checksRows = deletesRows || (mayRepeat && (await may('SELECT')));
+  const checksRows = deletesRows || (await may('SELECT'));
   if (!checksRows) return { schema, ...findings };
   const isHidden = mayBeStale(context) && !(await may('SELECT'));
   const hasRows =
     isHidden || (await rowsSatisfy(connection, `EXISTS (SELECT FROM ${quoteTable(table)})`));
-  if (progress === null) return { schema, hasRows, ...findings };
+  // The job that wrote the rows matters only to a sink that may replace them.
+  const mayReplace = deletesRows || context.takesQueryResults;
+  if (progress === null || !mayReplace) return { schema, hasRows, ...findings };
   const names = { id: quoteTable(table), progress: quoteTable(progress) };
   const owner = await findOwner(names, connection);
   return { schema, hasRows, ...findings, ...owner };
