@@ -204,8 +204,7 @@ class Report:
         step = '' if place.file or not place.role or place.role in text else f' ({place.role})'
         source, line = self.source, failure.line
         if isinstance(failure.origin, tuple):
-            source, line_of, index = failure.origin
-            line = line_of(index)
+            source, line = failure.origin
         unit = 'record' if source in self.relayed else 'line'
         where = f'{source}, {unit} {line}' if line else 'a derived record'
         say(f'{where}: {text}{step}{newline}{rest}\n{place.source()}  record: {shown(failure.record)}')

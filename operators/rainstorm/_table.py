@@ -210,7 +210,7 @@ class TableReader:
             made = partial(fitted, names=self.names)
         line_of: Callable[[int], int] = first.__add__
         if not is_plain:
-            line_of = partial(quoted_line, text, self.delimiter, first)
+            line_of = partial(quoted_line, text, self.delimiter, first, [])
         return Piece(rows, line_of, made, self.names if is_usual else None, blanks)
 
     def handle_spaces(self, rows: Rows, text: str, converted: Sequence[int]) -> None:
@@ -422,12 +422,12 @@ def fitted(rows: Iterator[list[str]], names: tuple[str, ...]) -> Iterator[Any]:
     return filter(None, map(fit, rows, repeat(names)))
 
 
-def quoted_line(text: str, delimiter: str, first: int, index: int) -> int:
-    """The line at which record `index` of a text begins."""
-    rows = reader_of(lines_of(text), delimiter)
-    for _ in range(index):
-        next(rows)
-    return first + int(rows.line_num)
+def quoted_line(text: str, delimiter: str, first: int, starts: list[int], index: int) -> int:
+    """The line at which record `index` of a text begins. The first call fills `starts` for all records."""
+    if not starts:
+        rows = reader_of(lines_of(text), delimiter)
+        starts += [0, *(rows.line_num for _ in rows)]
+    return first + starts[index]
 
 
 def with_points(rows: Rows, place: int) -> None:

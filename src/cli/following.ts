@@ -219,7 +219,7 @@ export class Following {
     }
     const summary = await this.#summary(view, first);
     const report = io.isSilent
-      ? summaryWarnings(summary, view.late ?? 0)
+      ? summaryWarnings(summary)
       : [renderSummary(summary, io.terminal('stderr'))];
     for (const text of report) await this.say(text);
     for (const warning of this.#newOutputWarnings()) await this.say(warning);

@@ -75,7 +75,7 @@ export interface PartStep {
   readonly inputs: readonly string[];
   /** The file consumes the step's late records. */
   readonly handlesLate?: boolean | undefined;
-  /** It is a `timed` step that sorts an archive, and emits that over several commits. */
+  /** It is a `timed` step that may sort an archive or finished input, and emit that over several commits. */
   readonly hasHistory?: boolean | undefined;
   /** Whether a `timed` step takes the times of arrival. Release 1.0.0 and jobs without a connector do not store `false`. */
   readonly byArrival?: boolean | undefined;

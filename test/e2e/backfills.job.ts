@@ -66,7 +66,7 @@ clicks.aggregate({'n': rainstorm.agg.count()}, every='1d').run()
 });
 
 test('each rebuild keeps the rows behind a fast clock whose time has passed', async (t) => {
-  const options = "ahead := '1ms'";
+  const options = "late := '0s', ahead := '1ms'";
   const job = new EditedQuery(t, counting(options));
   job.place.write('clicks.jsonl', click(0));
   job.start();

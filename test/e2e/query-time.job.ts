@@ -70,7 +70,7 @@ test('a view makes Unix milliseconds the event time of each file, also after a r
     'job.sql',
     `CREATE VIEW clicks AS FROM '?.jsonl' WHERE kind = 'click';
      CREATE VIEW e AS SELECT epoch_ms(meta.ms) AS ts FROM clicks;
-     ${counts("timed(e, 'ts')")}`,
+     ${counts("timed(e, 'ts', late := '0s')")}`,
   );
   const suspend = follow(t, place);
   await place.untilLines(1);
@@ -80,7 +80,7 @@ test('a view makes Unix milliseconds the event time of each file, also after a r
   const suspendAgain = follow(t, place);
   await place.untilLines(2);
   t.deepEqual(countsIn(place), [3, 2]);
-  t.regex(await suspendAgain(), /dropped a record with the event time 2026-03-01T10:08:00Z/);
+  t.regex(await suspendAgain(), /too late for .*\(see late=\) +1\b/);
 });
 
 test('the changes in a folder keep their order, and a bounded table loses none', async (t) => {

@@ -60,7 +60,7 @@ from rainstorm.runtime import wrong_clocks
 if os.path.exists(${JSON.stringify(place.path('later'))}):
     wrong_clocks.time_ns = lambda: 5 * 10**18
     ${plant}
-rows = rainstorm.jsonl('in.jsonl', follow=True).timed('ts')
+rows = rainstorm.jsonl('in.jsonl', follow=True).timed('ts', late='0s')
 seen = []
 @rows.transform(stateful=True)
 def note(row):
@@ -77,7 +77,10 @@ rows.run()
   appendFileSync(place.path('in.jsonl'), readings({ 3: '00:40' }) + readings({ 4: '00:50' }));
   const second = place.start(['run', 'job.py', '--to', 'out.txt']);
   if (plant === '') await place.untilLines(3);
-  else await until(() => second.stderr().includes('dropped'), { what: 'a late record' });
+  else
+    await until(async () => /dropped as late/.test((await place.run(['jobs'])).stdout), {
+      what: 'a late record',
+    });
   await place.done(t, ['stop', 'job']);
   await second.ended;
   return place.lines().map((line) => JSON.parse(line).id);

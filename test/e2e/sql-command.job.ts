@@ -84,11 +84,13 @@ test('timed() keeps a watermark for each file of a folder, whatever its name is'
   const times = ['10:00:00Z', '12:30:00 Europe/Berlin', '11:00:00Z', '09:00:00Z'];
   const text = `ts\n${times.map((time) => `2026-10-10 ${time}\n`).join('')}`;
   for (const name of ['parts.csv/a', 'parts.csv/b', 'single']) place.write(name, text);
-  const counts = ['parts.csv', 'single'].map((name) => `SELECT count(*) FROM timed('${name}', ts)`);
+  const counts = ['parts.csv', 'single'].map(
+    (name) => `SELECT count(*) FROM timed('${name}', ts, '0s')`,
+  );
   const query = `SELECT (${counts[0]}) AS folder, (${counts[1]}) AS file`;
   const { stdout, stderr } = await place.run(['sql', query, '--types', 'ts=TIMESTAMPTZ']);
   t.is(stdout, '{"folder":6,"file":3}\n');
-  t.regex(stderr, /timed dropped a record with the event time 2026-10-10T09:00:00Z/);
+  t.regex(stderr, /too late for .*\(see late=\) +1\b/);
 });
 
 test('--follow reads a Parquet file once and follows a folder, whatever their names are', async (t) => {

@@ -58,7 +58,7 @@ class EditedJob:
         """The members of the `open` frame that describe the sources."""
         return {
             'inputs': [name and {'source': name, 'name': name, 'records': {'format': 'lines'}} for name in sources],
-            'followed': [name for name in sources if name not in (None, 'dim')],
+            **dict.fromkeys(('followed', 'unbounded'), [name for name in sources if name not in (None, 'dim')]),
             'reloaded': ['dim'] * ('dim' in sources),
         }
 

@@ -75,5 +75,8 @@ class LocalProcess:
         getattr(self.worker, f"on_{head['kind']}")(head, data)
         return self.answers
 
+    def has_batch(self, *_):
+        return False
+
     def write(self, kind, data=b'', **members):
         self.answers.append((json.loads(json.dumps({'kind': kind, **members})), data))

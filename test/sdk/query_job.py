@@ -26,7 +26,7 @@ class QueryJob:
         [part] = self.described['plan']
         wanted = {'name': part['name'], 'plan': PLAN, 'outputs': part['outputs']}
         source = {'source': 'in', 'name': 'in', 'records': records, 'bounded': False, 'splits': is_split}
-        members = {'followed': ['in'], 'queries': self.queries, 'dataFormat': 4}
+        members = {'followed': ['in'], 'unbounded': ['in'], 'queries': self.queries, 'dataFormat': 4}
         process.ask({'kind': 'open', 'part': wanted, 'inputs': [source], **members})
         self.lines, self.failed, self.late, self._answered = [], [], Counter(), 0
 

@@ -71,7 +71,8 @@ class Task:
         source = {'source': name, 'name': 'in', 'records': records, 'bounded': False, 'splits': False}
         part = {'name': self._part['name'], 'plan': PLAN, 'outputs': self._part['outputs']}
         followed = [name] if self.is_followed else []
-        members = {'followed': followed, 'queries': self.stored, 'dataFormat': 4, 'canRebuild': self.can_rebuild}
+        members = {'followed': followed, 'unbounded': followed, 'queries': self.stored, 'dataFormat': 4}
+        members['canRebuild'] = self.can_rebuild
         members['neverRebuilds'] = self.never_rebuilds
         process.ask({'kind': 'open', 'state': True, 'part': part, 'inputs': [source], **members})
         for changes in self.log:

@@ -166,12 +166,11 @@ class Running(unittest.TestCase):
         self.write('tell.py', 'import rainstorm\nlines = rainstorm.lines()\n@lines.transform\ndef number(line):\n'
                               '    rainstorm.count("seen"); rainstorm.count("letters", len(line))\n'
                               '    rainstorm.log.info("line %s", line); return {"at": int(line)}\n'
-                              '@lines.aggregate(time="at", time_format="%s", every="1s")\ndef n(one, n=0): return n + 1\nlines.run()\n')
+                              '@lines.aggregate(time="at", time_format="%s", every="1s", late="0s")\ndef n(one, n=0): return n + 1\nlines.run()\n')
         ended = self.run_file('tell.py', given='10\n20\n10\n')
         self.assertEqual([json.loads(line)['n'] for line in ended.stdout.splitlines()], [1, 1])
         self.assertEqual(ended.stderr.splitlines(), [
             'INFO: line 10', 'INFO: line 20', 'INFO: line 10',
-            'warning: n dropped a record with the event time 1970-01-01T00:00:10Z, because an earlier record had the time 1970-01-01T00:00:20Z; if that time is wrong, filter such records out, and otherwise raise late=',
             'n: 1 late record was dropped; raise late= to wait longer, or handle them with on_late=',
             'counted: seen 3, letters 6'])
 
@@ -182,8 +181,8 @@ class Running(unittest.TestCase):
         self.write('newest.csv', 'at,x\n2026-12-25,1\n2026-12-24,1\n2026-12-23,1\n')
         self.assertEqual(len(self.run_file('days.py', 'newest.csv').stdout.splitlines()), 3)
         self.assertEqual(len(self.run_file('exact.py', 'newest.csv').stdout.splitlines()), 1)
-        piped = self.run_file('days.py', given=(self.path / 'newest.csv').read_text())
-        self.assertIn('n: 2 late records were dropped', piped.stderr)
+        piped = self.run_file('days.py', given=(self.path / 'newest.csv').read_text(), code=4)
+        self.assertIn('2 of 3 records failed: 2 x TooLateError', piped.stderr)
 
     def test_what_a_live_pipe_says_is_answered_at_once(self):
         self.write('upper.py', 'import rainstorm\nlines = rainstorm.lines()\nlines.transform(str.upper)\nlines.run()\n')

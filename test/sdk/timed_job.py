@@ -6,7 +6,7 @@ from datetime import datetime, timedelta, timezone
 from unittest import mock
 
 from local_process import LocalProcess
-from rainstorm.runtime import stamps, wrong_clocks
+from rainstorm.runtime import wrong_clocks
 
 START = datetime(2026, 3, 1, 10, tzinfo=timezone.utc)
 DAY = 86_400
@@ -41,7 +41,8 @@ class TimedJob:
         [part] = process.ask({'kind': 'plan', **plan})[0][0]['parts']
         source = {'source': name, 'name': 'in', 'records': {'format': 'lines'}, 'bounded': False, 'splits': has_splits}
         wanted = {'name': part['name'], 'plan': plan, 'outputs': part['outputs']}
-        opening = {'part': wanted, 'inputs': [source], 'followed': [name], 'dataFormat': 4, 'state': True}
+        opening = {'part': wanted, 'inputs': [source], 'dataFormat': 4, 'state': True}
+        opening.update(followed=[name], unbounded=[name])
         process.ask({'kind': 'open', **opening, **opened})
         for piece in self.state:
             process.ask({'kind': 'restore'}, piece)
@@ -78,7 +79,7 @@ class TimedJob:
         def warn(_, message):
             self.warnings.append(message)
 
-        with mock.patch.object(wrong_clocks, 'warn', warn), mock.patch.object(stamps, 'warn', warn):
+        with mock.patch.object(wrong_clocks, 'warn', warn):
             answers = self._process.ask(head, data)
         for answer, body in answers:
             end = len(body) - answer.get('state', 0)

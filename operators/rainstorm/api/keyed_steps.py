@@ -54,6 +54,7 @@ class KeyedSteps(MappingSteps):
         key: KeyOption = None,
         time: Field | None = None,
         time_format: str | None = None,
+        time_zone: str | None = None,
         every: Duration | None = None,
         last: Duration | None = None,
         offset: Duration | None = None,
@@ -82,6 +83,7 @@ class KeyedSteps(MappingSteps):
         key: KeyOption = None,
         time: Field | None = None,
         time_format: str | None = None,
+        time_zone: str | None = None,
         every: Duration | None = None,
         last: Duration | None = None,
         offset: Duration | None = None,
@@ -111,6 +113,7 @@ class KeyedSteps(MappingSteps):
         key: KeyOption = None,
         time: Field | None = None,
         time_format: str | None = None,
+        time_zone: str | None = None,
         every: Duration | None = None,
         last: Duration | None = None,
         offset: Duration | None = None,
@@ -150,7 +153,9 @@ class KeyedSteps(MappingSteps):
                 A duration emits the changed states that often in event time, and adds the field `final`.
             time: For windows on a stream without `timed`: the field or function that gives the event time.
             time_format: With `time`, its strptime pattern.
-            late: With `time`, how far the watermark trails the highest event time.
+            time_zone: With `time`, the zone of the times that have no offset; see `timed`.
+            late: With `time`, how far the watermark trails the highest event time. Without it or `on_late`, a record
+                whose window has closed is a dead letter.
             idle: With `time`, how long a silent source may keep windows open.
             skip_idle: With `time`, how long a silent file or partition may hold the others back; see `timed`.
             ahead: With `time`, how far a time may jump into the future and still move the watermark; see `timed`.

@@ -383,6 +383,7 @@ def _add_clock(table: TableInput, reference: Reference, history: Node | None) ->
     """The host takes the clock out again if it finds that the source is a single file (`Graph.use_clocks`)."""
     if reference.time is None:
         return
+    table.has_late = reference.late is not None
     table.ahead = microseconds('timed()', 'ahead', reference.ahead) or table.ahead
     origin = table.origin
     if not isinstance(origin, Source) or table.node.is_timed:

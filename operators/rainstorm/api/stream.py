@@ -73,16 +73,18 @@ class Stream(Results):
         history: Stream | str | PathLike[str] | bool = False,
         key: str | Sequence[str] | None = None,
         time_format: str | None = None,
+        time_zone: str | None = None,
         name: str | None = None,
     ) -> Stream:
         """Give the stream event time, and sort it by that time.
 
-        Each file or partition has a watermark: its highest time minus `late`. A record below it is late, and goes only
-        to `late()`. The others wait until the watermarks of all files have passed them.
+        Each file or partition has a watermark: its highest time minus `late`. A record below it is late. The others
+        wait until the watermarks of all files have passed them.
 
         Args:
             time: The field or function that gives the event time, or `rainstorm.ARRIVAL` for the time of reading.
-            late: How far out of order records may be. By default they must be in order.
+            late: How far out of order records may be; later ones go only to `late()`. Without it, finished input may be
+                in any order, and a late record of followed input counts if its window is open, or is a dead letter.
             idle: After a source has been silent for this long, its watermark follows the wall clock.
             skip_idle: A file or partition that has been silent for this long no longer holds the others back. Unlike
                 `idle`, it never moves time by the wall clock.
@@ -91,8 +93,10 @@ class Stream(Results):
             history: Earlier records in any order, none of which is late: the path of an archive, or a bounded stream.
                 True reads this stream itself that way.
             key: The fields that identify a record together with its time. One that is in both the history and this
-                stream counts once.
+                stream counts once. `[]` declares that none is in both.
             time_format: A strptime pattern for `time`, such as '%d/%m/%Y %H:%M'.
+            time_zone: The zone of the times that have no offset, such as 'Europe/Berlin'. The default is UTC, except
+                that windows with `zone` need it to be named.
             name: The name of the step.
 
         Returns:
@@ -105,8 +109,8 @@ class Stream(Results):
             [{'at': '2026-03-01T10:00:01Z'}, {'at': '2026-03-01T10:00:05Z'}]
         """
         fields = names_in('key=', key or ())
-        if isinstance(history, bool) == bool(fields):
-            usage = "write history='archive/', key='event_id', or history=True if the stream is the archive"
+        if isinstance(history, bool) == (key is not None):
+            usage = "write history='archive/', key='event_id', or key=[] if the two have no record in common"
             raise ValueError(f'timed(): a separate history and key= need each other, to count a record once; {usage}')
 
         def make(before: Node) -> Node:
@@ -116,7 +120,9 @@ class Stream(Results):
 
                 earlier = history_node(before, history._node if isinstance(history, Stream) else history)
             lateness = None if time is ARRIVAL else late
-            self._head.timed = Timed(before, time, lateness, idle, time_format, name, skip_idle=skip_idle, ahead=ahead)
+            self._head.timed = Timed(
+                before, time, lateness, idle, time_format, time_zone, name, skip_idle=skip_idle, ahead=ahead
+            )
             if history:
                 self._head.timed.set_history(earlier, fields)
             return self._head.timed

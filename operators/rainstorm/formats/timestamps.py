@@ -14,6 +14,7 @@ from functools import cache
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from datetime import tzinfo
 
 SECOND = 1_000_000
 DAY = 86400 * SECOND
@@ -49,12 +50,33 @@ DOTTED = rf'(\d\d?)\.(\d\d?)\.(\d{{4}})(?:,? {HOUR}:{MINUTE}(?::{SECONDS})?)?'
 ACCESS_LOG = rf"(\d\d)/({'|'.join(MONTHS)})/(\d{{4}}):{HOUR}:{MINUTE}:{SECONDS} ({OFFSET})"
 RFC_2822 = (rf"(?:(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)\s*,?\s*)?(\d\d?)\s+({'|'.join(MONTHS)})\s+(\d{{2,4}})\s+"
             rf"([01]?\d|2[0-4]):{MINUTE}(?::{SECONDS})?(?:\s*({OFFSET}|{'|'.join(ZONES)})|\s+[A-IK-Y])?(?:\s*\(.*\))?")
+ENDS_WITH_ZONE = (rf"(?::\d\d|T\d{{2,6}}|\d{{10}})(?:[.,]\d+)?(?: ?[AP]M)?\s*(?:{OFFSET}|{'|'.join(ZONES)})"
+                  r'(?:\[.*\]|\s*\(.*\))?$')
 
 
 @cache
 def _compiled(pattern: str) -> re.Pattern[str]:
     """Compiling takes a millisecond, and most inputs need only one of the patterns."""
     return re.compile(pattern, re.ASCII | re.IGNORECASE)
+
+
+def zone_named(label: str, name: str | None) -> tzinfo:
+    if name is None or name == 'UTC':
+        return timezone.utc
+    from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
+
+    try:
+        return ZoneInfo(name)
+    except (ZoneInfoNotFoundError, ValueError, TypeError, OSError):
+        raise ValueError(
+            f"{label}: unknown time zone {name!r}; use a name such as 'Europe/Berlin'. "
+            'If this machine has no time zone database, install the package tzdata'
+        ) from None
+
+
+def has_offset(text: str) -> bool:
+    """Whether a timestamp ends with an offset or with the name of a zone."""
+    return _compiled(ENDS_WITH_ZONE).search(text) is not None
 
 
 def parse_text(text: str) -> int | None:
@@ -184,21 +206,27 @@ def _digits_of(pattern: str) -> Callable[[str], re.Match[str] | None] | None:
     return re.compile(''.join(parts), re.ASCII).fullmatch
 
 
+class NoYearError(ValueError):
+    """A pattern gives no year, so `strptime` would put every time in 1900."""
+
+
 class TimeFormat:
     """A `strptime` pattern. Raises ValueError if it is not one."""
 
     def __init__(self, pattern: str) -> None:
         self.pattern = pattern
         directives = set(re.findall('%(.?)', pattern))
-        self.has_year = not directives.isdisjoint('YyGcx')
+        self.has_offset = not directives.isdisjoint('zZ')
         # strptime accepts only the zone names of the machine for %Z, and then ignores them.
         self._has_zone_name = 'Z' in directives and 'z' not in directives
         if self._has_zone_name:
             pattern = re.sub('%.', lambda found: '%z' if found[0] == '%Z' else found[0], pattern)
         self._digits = _digits_of(pattern)
-        self._pattern = pattern if self.has_year else f'%Y|{pattern}'  # Python 3.13 deprecates omitting the year
+        self._pattern = pattern
         if not directives - {'%'}:
             raise ValueError('it has no directive such as %Y')
+        if directives.isdisjoint('YyGcx'):
+            raise NoYearError
         try:
             datetime.strptime('', self._pattern)
         except re.error:
@@ -221,4 +249,4 @@ class TimeFormat:
         if self._has_zone_name:
             names = _compiled(rf"(?<![A-Z])(?:{'|'.join(ZONES)})(?![A-Z])")
             text = names.sub(lambda name: f'{ZONES[name[0].upper()]:+03}00', text)
-        return of_datetime(datetime.strptime(text if self.has_year else f'1900|{text}', self._pattern))
+        return of_datetime(datetime.strptime(text, self._pattern))

@@ -39,6 +39,7 @@ class Aggregate(Node):
         key: KeyOption = None,
         time: Field | None = None,
         time_format: str | None = None,
+        time_zone: str | None = None,
         every: Duration | None = None,
         last: Duration | None = None,
         offset: Duration | None = None,
@@ -94,13 +95,17 @@ class Aggregate(Node):
         self._check_windows(label, every, last, wants_windows)
         self.clock: Timed | None = None
         if time is not None:
-            clock = Timed(stream, time, late, idle, time_format, owner=label, skip_idle=skip_idle, ahead=ahead)
+            clock = Timed(
+                stream, time, late, idle, time_format, time_zone, owner=label, skip_idle=skip_idle, ahead=ahead
+            )
             stream = self.clock = self._own_clock(clock, late)
         super().__init__(label, [stream])
         self.set_version(version, upgrade)
         if version != 1 and isinstance(fn, dict):
             raise ValueError(f'{label}: version= applies only to a function with a state of its own')
-        self._check_time(stream, time_format=time_format, late=late, idle=idle, skip_idle=skip_idle, ahead=ahead)
+        self._check_time(
+            stream, time_format=time_format, time_zone=time_zone, late=late, idle=idle, skip_idle=skip_idle, ahead=ahead
+        )
         if self.is_running or self.size:  # the results of a stream that is not sorted have no event time
             self.is_timed = stream.is_timed and self.clock is None
         else:

@@ -12,14 +12,12 @@ from datetime import date, datetime, timedelta, timezone
 from functools import lru_cache
 
 from .._time import iso
-from ..formats.timestamps import DAY, EPOCH_DAY, SECOND, of_datetime
+from ..formats.timestamps import DAY, EPOCH_DAY, SECOND, of_datetime, zone_named
 from .alignment import signed_microseconds
 from .time import seconds
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from datetime import tzinfo
-
     from .._time import Duration
 
 HOUR = 3600 * SECOND
@@ -46,7 +44,7 @@ class Calendar:
         self, label: str, every: Duration, last: Duration | None, zone: str | None, offset: Duration | None
     ) -> None:
         self.name = zone or 'UTC'
-        self.zone = _zone(label, zone)
+        self.zone = zone_named(label, zone)
         self.has_zone = zone is not None
         self.step, self.unit = _length(every)
         self.first_day = _FIRST_MONDAY if isinstance(every, str) and every.endswith('w') else 0
@@ -131,17 +129,3 @@ class Calendar:
         """When the local clock first shows `offset` after the start of `day`."""
         midnight = datetime(day.year, day.month, day.day, tzinfo=self.zone)
         return of_datetime(midnight + timedelta(microseconds=self.shift + offset))
-
-
-def _zone(label: str, name: str | None) -> tzinfo:
-    if name is None or name == 'UTC':
-        return timezone.utc
-    from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
-
-    try:
-        return ZoneInfo(name)
-    except (ZoneInfoNotFoundError, ValueError, TypeError, OSError):
-        raise ValueError(
-            f"{label}: unknown time zone {name!r}; use a name such as 'Europe/Berlin'. "
-            'If this machine has no time zone database, install the package tzdata'
-        ) from None

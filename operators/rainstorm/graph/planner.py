@@ -101,8 +101,8 @@ def prefers_replicas(graph: Graph) -> bool:
         return False
     if any((describe_lookup(graph, source) or {}).get('reloadMs') for source in graph.sources):
         return False  # such a job does not just read its files to their end
-    if any(isinstance(node, Timed) and node.history for node in graph.nodes):
-        return False  # each process would have a copy of it
+    if any(isinstance(node, Timed) and (node.history or node.sorts_finished_input) for node in graph.nodes):
+        return False  # each process would have a copy of all the records
     ahead = {node for last in gated for node in graph.upstream(last)}
     ahead.update(node for node in map(graph.sole_consumer, gated) if isinstance(node, Timed))
     later = [node for node in graph.nodes if node not in ahead]

@@ -61,6 +61,7 @@ class TableInput:
         self.form = form
         self.clock: TableClock | None = None
         self.ahead = 0  # as in timed(), for the watermark that the query keeps itself
+        self.has_late = False  # its timed() sets `late`
         self.has_late_reader = False  # the query reads late() of it
         self.spelling: Spelling = {}
         self.declares_quote = False
@@ -94,7 +95,7 @@ class TableInput:
     @property
     def has_separate_history(self) -> bool:
         """Whether its history is a second input, unlike with `history := true`."""
-        return self.clock is not None and bool(self.clock.history_key)
+        return self.clock is not None and len(self.clock.inputs) > 1
 
     @property
     def needs_clock(self) -> bool:

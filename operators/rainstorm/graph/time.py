@@ -63,6 +63,7 @@ class Timed(Node):
         late: Duration | None,
         idle: Duration | None,
         time_format: str | None,
+        time_zone: str | None = None,
         name: str | None = None,
         owner: str | None = None,
         skip_idle: Duration | None = None,
@@ -81,6 +82,7 @@ class Timed(Node):
         self.is_timed = True
         self.is_hidden = owner is not None
         self.late = microseconds(self.step, 'late', late)
+        self.has_late = late is not None  # the user has accepted that later records are left out
         self.idle = microseconds(self.step, 'idle', idle, is_positive=True)
         self.skip_idle = microseconds(self.step, 'skip_idle', skip_idle, is_positive=True)
         self.ahead = microseconds(self.step, 'ahead', ahead, is_positive=True)
@@ -89,7 +91,7 @@ class Timed(Node):
         if self.skip_idle and self.follows_wall_clock:
             other = 'idle=' if self.idle else 'rainstorm.ARRIVAL'
             raise ValueError(f'{self.step}: skip_idle= never moves time by the clock, and {other} does; remove one')
-        self.reader = TimeReader(self.step, time_format)
+        self.reader = TimeReader(self.step, time_format, time_zone=time_zone)
         self.window_end: Callable[[int], int] | None = None  # see `Aggregate.first_window_end`, if it has an owner
         self.sorts = True
         self.needs_file_order = False  # its source must read one file after the other
@@ -113,8 +115,20 @@ class Timed(Node):
         return f'a history with the key ({", ".join(self.history_key)})' if self.history_key else 'a history'
 
     def described(self) -> dict[str, Any]:
-        flags = {'hasHistory': self.history, 'byArrival': self.time is ARRIVAL}
+        flags = {'hasHistory': self.history or self.sorts_finished_input, 'byArrival': self.time is ARRIVAL}
         return {**super().described(), **{flag: True for flag, value in flags.items() if value}}
+
+    @property
+    def accepts_any_order(self) -> bool:
+        """Whether its watermark waits for the end of a scheduled run."""
+        if self.is_hidden:
+            return self.waits_if_short
+        return not (self.has_late or self.history or self.time is ARRIVAL)
+
+    @property
+    def sorts_finished_input(self) -> bool:
+        """See `runtime/input_sorter.py`. An aggregate's own clock has `waits_if_short` instead."""
+        return self.accepts_any_order and not self.is_hidden
 
     @property
     def follows_wall_clock(self) -> bool:

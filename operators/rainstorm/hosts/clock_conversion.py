@@ -10,6 +10,7 @@ from __future__ import annotations
 from ..runtime.chunk import NEVER
 from ..runtime.context import NO_FILE, RELAYED
 from ..runtime.exchange import keys_of
+from ..runtime.input_sorter import INPUT_ENDED
 from ..runtime.relayed_clock import PLACE
 from ..runtime.shared_clock import LAST_TIME, NO_KEY, OPEN_TIMES, SharedClock
 from ..runtime.split_tracker import WHOLE_STREAM
@@ -45,7 +46,8 @@ class ClockConversion:
         return RELAYED if is_relayed and index in self._own_inputs else index
 
     def task_values(self, saved: dict[str, Any]) -> dict[str, Any]:
-        values = {name: value for name, value in saved.items() if name not in (PLACE, OPEN_TIMES, LAST_TIME)}
+        of_old_job = (PLACE, OPEN_TIMES, LAST_TIME, INPUT_ENDED)
+        values = {name: value for name, value in saved.items() if name not in of_old_job}
         for name in {'started', 'ended'}.intersection(values):
             values[name] = frozenset(map(self._input, values[name]))
         return values

@@ -22,7 +22,7 @@ from ..runtime.pending import PENDING
 from ..runtime.portable import Portable
 from ..runtime.shared_clock import SharedClock
 from ..state.store import IncompatibleStateError
-from ..state.table import TASK
+from ..state.table import SORTING, TASK
 from .clock_conversion import ClockConversion
 from .conversion_target import Target
 
@@ -62,6 +62,7 @@ class Conversion:
         self._shared: dict[str, dict[str, Any]] = {}  # by step, the values that every task gets
         self._numbers = count()
         self._copied_stores: set[str] = set()
+        self._sorting: set[Node] = set()  # the clocks that have yet to emit sorted input
 
     def convert(self, store: Store, origin: Head) -> Answers:
         """The keyed state of one task. `origin` describes its part."""
@@ -117,6 +118,8 @@ class Conversion:
             splits = clock.splits(values)
             yield from (target.answer(task, step, table, splits) for task in range(target.tasks) if splits)
             return
+        if table == SORTING:
+            self._sorting.add(operator.node)
         if clock and table == 'waiting':
             values = clock.waiting(values, portable, shared)
         if isinstance(operator, LatestJoin) and table == 'newest':
@@ -191,8 +194,9 @@ class Conversion:
         graph = self._graph
         has_ended = []
         for side in node.inputs:
-            sources = {graph.names[source] for source in graph.sources if source in graph.upstream(side)}
-            has_ended.append(sources.issubset(self._exhausted))
+            upstream = graph.upstream(side)
+            sources = {graph.names[source] for source in graph.sources if source in upstream}
+            has_ended.append(sources.issubset(self._exhausted) and self._sorting.isdisjoint(upstream))
         if any(has_ended) and not all(has_ended):
             raise IncompatibleStateError(step, 'it would start empty, and one of its inputs has been read to its end')
 

@@ -214,7 +214,7 @@ class _Worker(Worker):
 
         def before(index: int, piece: Piece) -> None:
             name = run.report.source = context.inputs[index].name
-            context.detach = lambda at: None if at < 0 else (name, piece.line_of, at)
+            context.detach = lambda at: None if at < 0 else (name, piece.line_of(at))
 
         readers = [*(iter(()) for _ in range(self._relayed)), *(read() for _, _, read in run.local)]
         self._unsent.on_full = self._send_results

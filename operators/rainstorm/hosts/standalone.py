@@ -304,7 +304,7 @@ def process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer 
 
     def before(index: int, piece: Piece) -> None:
         name = report.source = inputs[index].name
-        context.detach = lambda at: None if at < 0 else (name, piece.line_of, at)
+        context.detach = lambda at: None if at < 0 else (name, piece.line_of(at))
 
     graph.keep_markers()
     parts = plan(graph)

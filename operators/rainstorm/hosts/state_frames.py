@@ -43,6 +43,8 @@ class StateFrames(Planning):
         self.context.store.relieve()
         for clock in self.built.histories:
             clock.history.relieve()
+        for sorter in self.built.sorters:
+            sorter.blocks.relieve()
 
     def finish_restore(self) -> None:
         self._is_restoring = False

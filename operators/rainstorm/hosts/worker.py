@@ -175,7 +175,8 @@ class Worker(Answering):
             memory=head.get('spill', {}).get('memory'),
             feeds_server=any(traits.holds == 'rows' and not traits.is_local for traits in sinks),
         )
-        self.context.commits_parts = store.is_logged and bool(builder.queries or builder.histories)
+        sorts = any(sorter.sorts for sorter in builder.sorters)
+        self.context.commits_parts = store.is_logged and bool(builder.queries or builder.histories or sorts)
         self._migration = Migration(self.runner)
 
     def _sink(self, context: Context, node: Sink) -> Operator:
@@ -286,7 +287,8 @@ class Worker(Answering):
         if head.get('input') in self._unread and not head.get('retry'):
             return  # an edit has removed this table from a channel that it shared with others
         gate = self._await_turn and self._run_ahead(index, head, data, self._await_turn)
-        if not (head.get('restored') and self.built.histories):  # a clock would take it for the start of input 0
+        sorts = self.built.histories or self.built.sorters
+        if not (head.get('restored') and sorts):  # a clock would take it for the start of input 0
             self.runner.notify(index, notice or {}, False)
         if gate:
             self.runner.open_gate(index, gate)
@@ -330,7 +332,8 @@ class Worker(Answering):
         return gate
 
     def _settle(self, is_whole: bool, is_closing: bool = False, flushes: bool = True) -> None:
-        if self.built.queries or self.built.histories:
+        is_sorting = any(sorter.has_portion or (is_closing and sorter.sorts) for sorter in self.built.sorters)
+        if self.built.queries or self.built.histories or is_sorting:
             with self.pause:  # a flush takes as long as DuckDB needs
                 if flushes:
                     settle(self.runner, self._guard, self.connection.has_batch if is_whole else None, is_closing)

@@ -218,7 +218,7 @@ class Aggregation(Windowed):
         every, last = self.node.every, self.node.last
         starts = range(newest, max(time, now) - last, -every)
         if time < now and len(starts) < len(range(newest, time - last, -every)):
-            self.refuse_if_retried()
+            self.refuse_unless_allowed()
         closes = newest - (len(starts) - 1) * every + last
         return max(newest, closes - every), min(newest + every, closes), closes, self._windows(starts)
 
@@ -228,7 +228,7 @@ class Aggregation(Windowed):
         assert calendar is not None
         starts = [start for start in calendar.starts(time) if calendar.end_of(start) > now]
         if len(starts) < calendar.span:
-            self.refuse_if_retried()
+            self.refuse_unless_allowed()
         return (*calendar.period(time), calendar.end_of(starts[-1]) if starts else FOREVER, self._windows(starts))
 
     # Writing the loop.
@@ -260,7 +260,7 @@ class Aggregation(Windowed):
         t = 't' if may_be_late else 'n'
         newest_start = f'{t} - ({t} - {origin}) % {every}' if origin else f'{t} // {every} * {every}'
         loop.is_sure = False
-        late = f'{loop.bind(self.drop_late)}({loop.record}, {t}, n)'
+        late = f'{loop.bind(self.drop_late)}({loop.record})'
         if every == last:
             loop.enter('if not a <= t < z > n:' if may_be_late else 'if n >= z:')  # mostly the previous record's window
             loop.add(f'a = z = {newest_start}')
@@ -288,7 +288,7 @@ class Aggregation(Windowed):
         loop.enter(f'if not (low <= {t} < high and n < z):')
         loop.add(f'low, high, z, windows = {loop.bind(self._calendar_windows)}({t}, n)')
         loop.leave()
-        loop.add(f'if not windows: {loop.bind(self.drop_late)}({loop.record}, {t}, n)')
+        loop.add(f'if not windows: {loop.bind(self.drop_late)}({loop.record})')
         self._write_each_window(loop, self.node.last > self.node.every)
 
     def _write_each_window(self, loop: Loop, is_overlapping: bool) -> None:

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from .frames import FrameBatches
     from .gate import Gate
     from .history_clock import HistoryClock
+    from .input_sorter import InputSorter
     from .merge import Merge
     from .mirror import Transactions
     from .query.scanner import Scanner
@@ -58,6 +59,7 @@ class Builder(PartEdges):
         self.frame_readers: dict[Node | None, FrameBatches] = {}  # by the source whose text they parse
         self.clocks: list[Clock] = []
         self.histories: list[HistoryClock] = []  # some of the clocks
+        self.sorters: list[InputSorter] = []  # of the clocks
         self.relayed_clock: RelayedClock | None = None  # one of the clocks
         self.tables: list[TableVersions] = []
         self.transactions: list[Transactions] = []
@@ -344,6 +346,8 @@ class Builder(PartEdges):
         else:
             clock = _clock_type(node)(self.context, node, self._routes(node))
         self.clocks.append(clock)
+        if clock.sorter:
+            clock.sorter.join(self.sorters)
         for consumer, _ in self.graph.consumers[node]:
             if isinstance(consumer, Late):
                 self._follow(clock.rejected, consumer)

@@ -7,9 +7,9 @@ A *split* is a file or partition. With `late` at 5, and two splits whose newest 
 1. A split's watermark is its newest event time minus `late`. The output watermark is the lowest of them.
 2. A record is late if it is below its own split's watermark, or below the output watermark, which can only be higher
    if that split was idle or is new.
-3. The clock of an aggregate with `time=` rejects nothing. It passes such a record on at the watermark's time, and the
-   aggregate counts it if its window is still open.
-4. That clock does not wait for splits that have been read to their end either, unless `idle` is set.
+3. Only `late` or a reader of `late()` lets the clock reject it. Otherwise it leaves at the watermark's time, and each
+   later step counts it if its window is still open, or fails it. So does the clock of an aggregate with `time=`.
+4. An aggregate's clock does not wait for splits that have been read to their end either, unless `idle` is set.
 5. Between the chunks of one piece, waiting records are held in columns, because most leave before the piece ends.
    `park` moves them to the buffer, which is part of the state, before anything else happens.
 6. A retried record belongs to no split. It is never late, and moves no watermark.
@@ -22,6 +22,7 @@ A *split* is a file or partition. With `late` at 5, and two splits whose newest 
 12. With `skip_idle`, the output does not wait for a silent split. If all are silent, it follows the newest of them.
     The first record after that gives the others `skip_idle` to wake too, because a backlog reaches them one by one.
 13. A record from a wrong clock (`wrong_clocks.py`) waits for its time, but is no sign of life and moves no watermark.
+14. Without `late`, finished input is sorted as a whole (`input_sorter.py`).
 """
 
 from __future__ import annotations
@@ -34,12 +35,13 @@ from .._time import iso
 from ..graph.time import ARRIVAL
 from ..state.buffer import SortBuffer
 from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of
-from .context import NO_FILE, UnsupportedError
+from .context import NO_FILE, TooLateError, UnsupportedError
 from .held import Held
+from .input_sorter import InputSorter
 from .operator import Operator
-from .split_times import IS_DRAINED, NEWEST, NEWEST_UNORDERED, ORDER, SplitOutliers, newest_in
+from .split_times import IS_DRAINED, NEWEST, NEWEST_UNORDERED, ORDER, SplitOutliers, newest_in, newest_of_all
 from .split_tracker import ENDED, SplitTracker
-from .stamps import peak_if_punctual, warn_of_late
+from .stamps import peak_if_punctual, shown_time
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -74,7 +76,21 @@ class Clock(SplitTracker):
         self.outliers = SplitOutliers(self)
         self._held = Held()
         self._held_order = 0
+        self.sorter = InputSorter(self) if self.may_sort_input else None
         self.rebuild()
+
+    @property
+    def may_sort_input(self) -> bool:
+        return not self.node.history and (self.is_strict or bool(self.context.scheduled))
+
+    @property
+    def _active_sorter(self) -> InputSorter | None:
+        return self.sorter if self.sorter and self.sorter.is_active else None
+
+    @property
+    def _may_reject(self) -> bool:
+        """Whether the user has said what becomes of late records (3)."""
+        return self.node.has_late or self.node.handles_late or bool(self.rejected.outputs)
 
     @property
     def keeps_late(self) -> bool:
@@ -83,12 +99,14 @@ class Clock(SplitTracker):
     @property
     def has_waiting(self) -> bool:
         """Whether records wait to be sorted."""
-        return bool(self.buffer.size or self._held.times)
+        return bool(self.buffer.size or self._held.times or (self.sorter and not self.sorter.blocks.is_empty))
 
     def rebuild(self) -> None:
         super().rebuild()
         self.buffer.rebuild()
-        self._siblings: int = self.state.task.data.get('siblings', ALONE)  # of the records that wait
+        if self.sorter:
+            self.sorter.blocks.rebuild()
+        self.siblings: int = self.state.task.data.get('siblings', ALONE)  # of the records that wait
 
     def push(self, side: int, chunk: Chunk) -> None:
         context = self.context
@@ -100,6 +118,8 @@ class Clock(SplitTracker):
         if self.node.time is ARRIVAL:
             events = [self._arrival_time(split_id, split)] * len(events)
         chunk.events = events
+        if (doubt := self.node.reader.doubt_about(events[0])) and newest_of_all(self) == NEVER:
+            raise UnsupportedError(doubt)
         self.count(self.node, len(events), 0)
         outliers: set[int] = set()
         if self.outliers.may_exist(split_id, max(events)):
@@ -131,6 +151,9 @@ class Clock(SplitTracker):
         context = self.context
         events = chunk.events or ()
         self._note_activity(split)
+        if sorter := self._active_sorter:
+            self._collect(chunk, split_id, split, sorter)
+            return
         if self.watermark == self.state.task.data.get('forced'):
             self._check_forced(events, newest_in(split))
         is_unordered = context.is_unordered and self.tracked and self.late < END and self.node.time is not ARRIVAL
@@ -149,7 +172,7 @@ class Clock(SplitTracker):
         is_only_split = len(self._ranks) <= 1 and len(self.splits.data) == 1
         needs_sorting = self.sorts and self.late
         if is_only_split and not self.has_waiting and not needs_sorting:
-            self._give(chunk)
+            self.give(chunk)
             self._release()
             return
         if split[ORDER] != self._held_order:
@@ -159,6 +182,22 @@ class Clock(SplitTracker):
             self.park()
         if self.buffer.size + len(self._held.times) > self._most_waiting:
             self._stop_waiting()
+
+    def _collect(self, chunk: Chunk, split_id: SplitId, split: list[Any], sorter: InputSorter) -> None:
+        """A record is late only if an earlier run has moved the watermark past it (14)."""
+        events = list(chunk.events or ())
+        split[NEWEST] = self.changed[split_id] = max(newest_in(split), max(events))
+        chunk.times = events
+        chunk.ranks = None
+        if min(events) < self.watermark:
+            chunk = self._stamp_unpunctual(chunk, events, [max(time, self.watermark + self.late) for time in events])
+        self._note_siblings(chunk)
+        sorter.add(chunk, split[ORDER])
+
+    def _note_siblings(self, chunk: Chunk) -> None:
+        if self.siblings == ALONE and chunk.siblings != ALONE:
+            self.siblings = SCATTERED
+            self.state.task.put('siblings', SCATTERED)
 
     def _refuse_strays(self) -> None:
         self.outliers.wrong_clocks.refuse_strays(is_sql=False)
@@ -173,7 +212,7 @@ class Clock(SplitTracker):
             watermark = min([self.buffer.time_at(WAITING_RECORDS // 4), *marks])
             if watermark > max(self.watermark, _REAL_TIME_MIN):
                 self.state.task.put('forced', watermark)
-                self._flush([], watermark, -1)
+                self.flush([], watermark, -1)
         self._most_waiting = max(WAITING_RECORDS, self.buffer.size + WAITING_RECORDS // 4)
 
     def _check_forced(self, events: Sequence[int], newest: int) -> None:
@@ -215,7 +254,7 @@ class Clock(SplitTracker):
             self._sort(chunk, split[ORDER])
             self.park()
         else:
-            self._give(chunk)
+            self.give(chunk)
 
     def _take_retried(self, chunk: Chunk) -> None:
         """A record behind the watermark leaves at once with its own time, and the steps after it decide (6)."""
@@ -230,17 +269,15 @@ class Clock(SplitTracker):
         picks = sorted(range(len(events)), key=chunk.times.__getitem__)
         ready = bisect_right(sorted(chunk.times), now)
         waiting = chunk.select(picks[ready:])
-        if self._siblings == ALONE and chunk.siblings != ALONE:  # a failure would repeat the whole source record
+        if self.siblings == ALONE and chunk.siblings != ALONE:  # a failure would repeat the whole source record
             waiting.trace(None)
         self.buffer.exchange(self._entries(waiting), (), self.context.detach)
-        self._give(chunk.select(picks[:ready]))
+        self.give(chunk.select(picks[:ready]))
 
     def _sort(self, chunk: Chunk, split_order: int) -> None:
         """Records that are later than all buffered ones, and not later than the watermark, bypass the buffer."""
         watermark, order = self._output_mark()
-        if self._siblings == ALONE and chunk.siblings != ALONE:
-            self._siblings = SCATTERED
-            self.state.task.put('siblings', SCATTERED)
+        self._note_siblings(chunk)
         held = self._held
         self._held_order = split_order
         held.add(chunk)
@@ -248,12 +285,12 @@ class Clock(SplitTracker):
         may_leave_at_watermark = split_order <= order
         end = bisect_right(held.times, watermark) if may_leave_at_watermark else bisect_left(held.times, watermark)
         start = min(end, bisect_right(held.times, self.buffer.latest)) if self.buffer.size else 0
-        entries = self._entries(held.take(start, self._siblings)) if start else []
-        ready = held.take(end - start, self._siblings)
+        entries = self._entries(held.take(start, self.siblings)) if start else []
+        ready = held.take(end - start, self.siblings)
         self._give_ready(entries, watermark, order)
         if start < end:
-            self._give(ready)
-        self._flush([], watermark, order)
+            self.give(ready)
+        self.flush([], watermark, order)
 
     def _entries(self, chunk: Chunk) -> list[tuple[Any, ...]]:
         """The records as the buffer's tuples, which sort by time, split and rank."""
@@ -266,7 +303,7 @@ class Clock(SplitTracker):
     def park(self) -> None:
         """Moves the held records to the buffer, which is stored (5)."""
         if size := len(self._held.times):
-            self.buffer.exchange(self._entries(self._held.take(size, self._siblings)), (), self.context.detach)
+            self.buffer.exchange(self._entries(self._held.take(size, self.siblings)), (), self.context.detach)
 
     def _stamp(self, chunk: Chunk, newest: int, is_punctual: bool) -> Chunk:
         """Set the times at which the records leave, and remove those that are rejected."""
@@ -280,34 +317,52 @@ class Clock(SplitTracker):
             return chunk
         # The running maximum. A comprehension is faster than accumulate() with max().
         highest = [newest := time if time > newest else newest for time in events]
-        if not keeps_all:
-            return self._without_late(chunk, events, highest)
+        return self._stamp_unpunctual(chunk, events, highest)
+
+    def _stamp_unpunctual(self, chunk: Chunk, events: list[int], highest: list[int]) -> Chunk:
+        """As `_stamp`. `highest` has the newest time up to each record."""
+        late = self.late
         if not late:
             chunk.times = highest
         elif self.sorts:
             chunk.times = [max(time, peak - late) for time, peak in zip(events, highest)]
         else:
             chunk.times = [peak - late for peak in highest]
-        return chunk
+        if self.keeps_late:
+            chunk.events = events
+            return chunk
+        behind = [index for index, (time, peak) in enumerate(zip(events, highest)) if time < peak - late]
+        chunk.events = None if self._may_reject else events
+        left_out = self._reject_late(chunk, behind) if self._may_reject else self._fail_late(chunk, behind)
+        return chunk.select([index for index in range(len(events)) if index not in left_out])
 
-    def _without_late(self, chunk: Chunk, events: list[int], highest: list[int]) -> Chunk:
-        """Rejects the late records (2). `highest` has the newest time up to each record."""
-        late = self.late
-        rejected = [index for index, (time, peak) in enumerate(zip(events, highest)) if time < peak - late]
-        self.context.late[self.node] += len(rejected)
+    def _reject_late(self, chunk: Chunk, behind: list[int]) -> set[int]:
+        """Counts the records at these indexes, and gives them to `late()` (2). Returns the indexes."""
+        self.context.late[self.node] += len(behind)
         if self.rejected.outputs or self.node.handles_late:
-            late_chunk = chunk.select(rejected)
+            late_chunk = chunk.select(behind)
             late_chunk.times = None
             self._give_late(late_chunk)
-        else:
-            warn_of_late(self.node.label, events[rejected[0]], highest[rejected[0]], self.node)
-        skipped = set(rejected)
-        return chunk.select([index for index in range(len(events)) if index not in skipped])
+        return set(behind)
+
+    def _fail_late(self, chunk: Chunk, behind: list[int]) -> set[int]:
+        """Makes dead letters of those records that no later step could judge (3). Returns their indexes."""
+        events = chunk.events or ()
+        times = chunk.times or ()
+        failed = self._uncountable(chunk, behind)
+        for index in failed:
+            problem = f'the event time {shown_time(events[index])} is behind the watermark {shown_time(times[index])}'
+            error = TooLateError(f'{problem}; set late in timed() to wait longer, or to leave such records out')
+            self.context.failed(self.failure(chunk, index, error, chunk.values[index], {0: self.node.label}))
+        return set(failed)
+
+    def _uncountable(self, chunk: Chunk, behind: list[int]) -> list[int]:
+        return []
 
     def _give_late(self, chunk: Chunk) -> None:
         self.rejected.emit(chunk)
 
-    def _give(self, chunk: Chunk) -> None:
+    def give(self, chunk: Chunk) -> None:
         self.count(self.node, 0, len(chunk.values))
         chunk.keys = None
         self.emit(chunk)
@@ -349,20 +404,33 @@ class Clock(SplitTracker):
             self.outliers.forget(split_id)
 
     def advance(self, side: int, watermark: int) -> None:
-        if watermark == FOREVER:
-            self.release_until(FOREVER)
-            self.rejected.forward(FOREVER)
+        if watermark < FOREVER:
+            return
+        if sorter := self._active_sorter:
+            sorter.end()
+        else:
+            self.end()
+
+    def end(self) -> None:
+        self.release_until(FOREVER)
+        self.rejected.forward(FOREVER)
 
     def release_until(self, watermark: int) -> None:
         self.held_by = None
         self.park()
-        self._flush([], watermark, 0)
+        while self.sorter and not self.sorter.blocks.is_empty:
+            self.flush(self.sorter.blocks.take().entries(), self.watermark, -1)
+        self.flush([], watermark, 0)
+
+    def _output_mark(self) -> tuple[int, int]:
+        mark = self.mark_of_splits()
+        return (self.watermark, -1) if self._active_sorter else mark
 
     def _release(self) -> None:
         self.park()
-        self._flush([], *self._output_mark())
+        self.flush([], *self._output_mark())
 
-    def _flush(self, entries: list[tuple[Any, ...]], watermark: int, order: int) -> None:
+    def flush(self, entries: list[tuple[Any, ...]], watermark: int, order: int) -> None:
         self._give_ready(entries, watermark, order)
         self.forward(watermark if watermark > _REAL_TIME_MIN else NEVER)
 
@@ -370,8 +438,8 @@ class Clock(SplitTracker):
         """Adds `entries` to the buffer, and emits all that are due. At the watermark itself, `order` is the limit."""
         if entries or self.buffer.size:
             ready = self.buffer.exchange(entries, (watermark, order + 1), self.context.detach)
-            for chunk, _ in chunks_of(ready, self._siblings):
-                self._give(chunk)
+            for chunk, _ in chunks_of(ready, self.siblings):
+                self.give(chunk)
 
     def slowest(self) -> set[int]:
         if self.held_by is None or self.held_by[0] not in self.tracked or self._never_pauses:

@@ -44,7 +44,7 @@ class Rollback(BaseException):
 
 
 class TooLateError(Exception):
-    """A retried record can no longer count, so it fails again."""
+    """A late or retried record can no longer count."""
 
 
 class Failure:
@@ -101,6 +101,8 @@ class Context:
         self.is_short = is_short  # the input is small and complete, so windows can wait for its end
         self.unbounded = unbounded
         self.followed: Collection[Source] = [source for source in graph.sources if source.follow]
+        self.scheduled: Collection[Source] = ()  # followed sources that each run reads until it has caught up
+        self.is_caught_up = False  # this run has. The engine says so to each process, so it is not stored.
         self.queries: Mapping[str, Mapping[str, Any]] = {}  # by step, as the job has stored them
         self.dropped: Mapping[str, int] = {}  # by step, the revision of the job in which its state was dropped
         self.reloaded: Collection[Source] = ()  # the lookup tables that come in versions
@@ -153,6 +155,19 @@ class Context:
         self.origins_in: Callable[[Piece], Callable[[int], Any]] = lambda piece: lambda index: None
         self.active = Chunk(())
         self.beats = 0  # rises during work that belongs to no record
+
+    def _unfinished_sources(self, node: Node) -> set[Node]:
+        followed = [source for source in self.followed if not source.is_follow_optional]
+        return {*self.graph.upstream(node)} & {*self.unbounded, *followed}
+
+    def is_finished(self, node: Node) -> bool:
+        """Whether all the input that leads to the node exists already."""
+        return self.is_short or not self._unfinished_sources(node)
+
+    def is_scheduled(self, node: Node) -> bool:
+        """Whether all that input exists for the present run, but a later run may add more."""
+        sources = self._unfinished_sources(node)
+        return bool(sources) and sources.issubset(self.scheduled)
 
     @property
     def place(self) -> Place:

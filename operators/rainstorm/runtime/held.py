@@ -36,9 +36,9 @@ class Held:
         times, events, size = chunk.times, chunk.events, len(chunk.values)
         if not times:
             return
-        self._has_events = events is not None
         if self._events is not None and self._events == self.times:
             self._events = None
+        self._has_events = events is not None or self._events is not None
         if self._events is None and events is not None and events is not times:
             self._events = self.times.copy()
         if not self.times or len(self._tracers) >= TRACERS:

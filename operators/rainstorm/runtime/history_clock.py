@@ -12,16 +12,18 @@
 6. If its records only pile up in a later `union` or join, the history pauses like any input, and so stays on disk.
    One decision covers both kinds of pause, or a paused history could wait for a paused input.
 7. It does not pause while the first flush of a rebuild waits for it, because that flush must not show a part of it.
+8. A key promises an overlap, and the job fails without one: before any result if the source begins after the history.
 """
 
 from __future__ import annotations
 
 from functools import cached_property
 
-from .._warnings import warn
+from ..graph.query import TableClock
 from ..state.history_buffer import HistoryBuffer
 from .chunk import FOREVER, NEVER, SCATTERED, Chunk
 from .clock import Clock
+from .context import UnsupportedError
 from .stamps import shown_time
 
 TYPE_CHECKING = False
@@ -54,7 +56,7 @@ class HistoryClock(Clock):
     def rebuild(self) -> None:
         super().rebuild()
         self.history.rebuild()
-        self._siblings = SCATTERED  # a failed record of the history is retried from its step, not from its file
+        self.siblings = SCATTERED  # a failed record of the history is retried from its step, not from its file
 
     def _has_ended(self, side: int) -> bool:
         return side in self.state.task.data.get('ended sides', ())
@@ -101,26 +103,24 @@ class HistoryClock(Clock):
         self._claim(accepted, accepted.times or ())
         return accepted
 
+    def _uncountable(self, chunk: Chunk, behind: list[int]) -> list[int]:
+        """The history may have had a late record already (4)."""
+        return behind
+
     def _take_aside(self, chunk: Chunk, split: list[Any], sorts: bool) -> None:
         self._claim(chunk, chunk.events or ())
         super()._take_aside(chunk, split, sorts)
 
     def _claim(self, chunk: Chunk, times: Sequence[int]) -> None:
         """Lets records of the source replace their copies in the history (4)."""
-        if not self.has_history:
+        if not (self.has_history and self.node.history_key and times):
             return
+        first = self.state.task.data.get('first in source', FOREVER if self.watermark == NEVER else NEVER)
+        self.state.task.put('first in source', min(first, *times))
         highest = FOREVER if self._is_loading else self.state.task.data.get('highest in history', NEVER)
         picks = [index for index, time in enumerate(times) if time <= highest]
         keys = [self._key_of(chunk.values[index]) for index in picks]
         self.history.claim([times[index] for index in picks], self._new_ranks(chunk), keys)
-        for key in keys:
-            if '' in key:
-                self._warn_of_missing(self.node.history_key[key.index('')])
-
-    def _warn_of_missing(self, field: str) -> None:
-        found = f'{self.node.step} has a record without a value for the key {field}'
-        effect = 'it replaces all such records of the history that have its time'
-        warn(f'key of {self.node.step}', f'{found}, so {effect}; choose a key that every record of the source has')
 
     def _stop_waiting(self) -> None:
         if not self.has_history:
@@ -130,7 +130,7 @@ class HistoryClock(Clock):
         """The time before which the source can have no further record (2)."""
         if self._has_ended(_SOURCE):
             return FOREVER
-        goal, _ = super()._output_mark()
+        goal, _ = self.mark_of_splits()
         is_every_split_skipped = self.node.skip_idle and self.splits.data and self._lowest() is None
         if is_every_split_skipped and not self._is_blocked():
             return max(goal, self._newest_in_history - self.late)
@@ -141,7 +141,7 @@ class HistoryClock(Clock):
             return self.watermark, _HISTORY_ORDER
         first = self.history.first_time()
         if first is None:
-            return super()._output_mark()
+            return self.mark_of_splits()
         return max(self.watermark, min(first, self._goal())), _HISTORY_ORDER
 
     def _due_before(self) -> int:
@@ -184,31 +184,47 @@ class HistoryClock(Clock):
         """Emits the next portion, or all that is due if the host cannot spread it over several commits (3)."""
         while self.has_portion:
             self._release_portion(self._due_before())
-            if self.history.is_empty:
-                self._check_overlap()
             if self.context.commits_parts:
                 break
         if self._has_ended(_SOURCE) and not self.has_history and self.watermark < FOREVER:
             super().advance(_SOURCE, FOREVER)
 
     def _release_portion(self, before: int) -> None:
-        records = self.history.take(before, PORTION_ENTRIES)
+        records, doubtful = self.history.take(before, PORTION_ENTRIES)
+        self._check_overlap()
+        for time, _, record in doubtful:
+            self._fail_doubtful(time, record)
         self.park()
         self.context.beats += 1
         self._merge_in([(time, _HISTORY_ORDER, rank, None, record, None, None) for time, rank, record in records])
 
     def _merge_in(self, entries: list[tuple[Any, ...]]) -> None:
-        self._flush(entries, *self._output_mark())
+        self.flush(entries, *self._output_mark())
+
+    def _fail_doubtful(self, time: int, record: Any) -> None:
+        field = self.node.history_key[self._key_of(record).index('')]
+        problem = f'the history and the source both have a record of {shown_time(time)} without the key {field}'
+        error = LookupError(f'{problem}, so they may be the same; choose a key that every record has')
+        chunk = Chunk([record])
+        chunk.events = [time]
+        self.side = _SOURCE
+        self.context.failed(self.failure(chunk, 0, error, record, {0: self.node.label}))
 
     def _check_overlap(self) -> None:
-        if not self.node.history_key or self.history.has_duplicates or self._newest_in_history == NEVER:
+        """Raises once it is certain that the history has no record of the source (8)."""
+        end = self._newest_in_history
+        first = self.state.task.data.get('first in source')
+        if not self.node.history_key or self.history.has_duplicates or end == NEVER or first is None:
             return
-        step = self.node.step
-        end = shown_time(self._newest_in_history)
-        found = f'{step} found no record of its source in the history, which ends at {end}'
-        effect = 'records between the two may be missing, or counted twice if their times or keys differ'
-        remedy = f'check that they overlap, and that both have {", ".join(self.node.history_key)}'
-        warn(f'history of {step}', f'{found}, so {effect}; {remedy}')
+        begins_later = end < min(first, self._goal())
+        if begins_later or self.history.is_empty:
+            option = 'key := []' if isinstance(self.node, TableClock) else 'key=[]'
+            raise UnsupportedError(
+                f'{self.node.step} found no record of its source in the history, which ends at {shown_time(end)}, so '
+                'records may be missing, or counted twice. Check that the two overlap, with equal times and '
+                f'{", ".join(self.node.history_key)}; if they have no record in common, write {option}. '
+                'Then run the job with --restart'
+            )
 
     def advance(self, side: int, watermark: int) -> None:
         if watermark < FOREVER or self._has_ended(side):

@@ -102,7 +102,7 @@ class JoinOperator(Merge):
         if watermark == FOREVER and self.node.is_outer:
             self.refuse(chunk, range(len(chunk.values)), 'its input has ended', side + REFUSED)
             return
-        if self.node.uses_time and times and (chunk.events or times[0] < watermark):  # only a retried record is behind
+        if self.node.uses_time and times and (chunk.events or times[0] < watermark):  # a late or retried record
             is_behind = [own < max(time, watermark) for own, time in zip(chunk.events or times, times)]
             behind = list(compress(count(), is_behind))
             self.refuse(chunk, behind, 'the records that it could match have expired', side + REFUSED)

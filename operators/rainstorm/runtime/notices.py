@@ -35,6 +35,8 @@ class Notices:
                     query.clock.report(self._context.inputs[index], notice['clock'])
                     query.backlogs.report(self._context.inputs[index], notice['clock'])
             return
+        if notice.get('caughtUp'):
+            self._context.is_caught_up = True
         self._context.split = notice.get('split')
         self._context.is_unordered = notice.get('unordered', False)
         self._context.now = None if 'now' not in notice else notice['now'] * 1000

@@ -237,10 +237,13 @@ class StatefulOperator(Operator):
         return None if chunk.events is None else chunk.events[chunk.index()]
 
     def too_late(self, reason: str) -> TooLateError:
-        return TooLateError(f'{self.node.label} can no longer count the retried record: {reason}')
+        if self.context.is_retried:
+            return TooLateError(f'{self.node.label} can no longer count the retried record: {reason}')
+        remedy = 'set late= to wait longer, or to leave such records out'
+        return TooLateError(f'{self.node.label} can no longer count the late record: {reason}; {remedy}')
 
     def refuse(self, chunk: Chunk, picks: Sequence[int], reason: str, side: int = 0) -> None:
-        """Return some retried records to the dead-letter queue."""
+        """Send some late or retried records to the dead-letter queue."""
         for index in picks:
             failure = self.failure(chunk, index, self.too_late(reason), chunk.values[index], {0: self.node.label})
             failure.retry = failure.retry and (self.name, side, failure.retry[2])

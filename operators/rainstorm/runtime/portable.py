@@ -9,9 +9,10 @@ from __future__ import annotations
 
 from ..graph.nodes import Union
 from ..graph.time import Late, Timed
+from ..state.block_sort import without_origins
 from ..state.ranks import SavedRank
 from ..state.sessions import flatten, sessions_in
-from ..state.table import ENTRY_TABLES
+from ..state.table import ENTRY_TABLES, SORTING
 from .chunk import FOREVER, NEVER
 
 TYPE_CHECKING = False
@@ -57,6 +58,8 @@ class Portable:
         """One key and value of a table."""
         if table == 'waiting':
             value = (*value[:5], None, *value[6:])  # a failure can no longer name its source record
+        if table == SORTING:
+            value = without_origins(value)
         if self._is_serial:
             return key, value
         if table in ENTRY_TABLES:

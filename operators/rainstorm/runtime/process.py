@@ -16,7 +16,6 @@ from os.path import basename
 
 from .._callables import GENERATOR, Inspection
 from .._errors import UnsupportedError
-from .._warnings import warn
 from ..graph.timers import Timer, TimerRequest, not_yielded
 from ..state.copies import are_equal, copy_of
 from .chunk import FOREVER, NEVER
@@ -327,8 +326,7 @@ class ProcessOperator(StatefulOperator):
         self._reader = self._reader or self._clock_reader() or TimeReader(self.node.label)
         if isinstance(when, (int, float)) and 0 < when < DURATION_LIKE < now // 1_000_000 and not self._reader.format:
             remedy = "for a delay, pass a duration such as '10min'"
-            warn(f'timers of {self.node.label}', f'{self.node.label}: timer({when}) is a Unix time long past; {remedy}')
-            return now
+            raise ValueError(f'timer({when}) is a Unix time long past; {remedy}')
         return self._reader.read_any(when)
 
     def _clock_reader(self) -> TimeReader | None:

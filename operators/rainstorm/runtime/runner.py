@@ -353,6 +353,11 @@ class Runner:
             self._prepare(self.context.input)
             self.context.is_retried = False
             clock.release_history()
+        is_flushing = self.context.commits_parts and any(query.has_parts for query in self.built.queries)
+        if not is_flushing and (sorter := next((each for each in self.built.sorters if each.has_portion), None)):
+            self._prepare(self.context.input)
+            self.context.is_retried = False
+            sorter.release()
         for query in self.built.queries:
             self._prepare(self.context.input)
             self.context.is_retried = False
@@ -373,8 +378,9 @@ class Runner:
 
     @property
     def has_parts(self) -> bool:
-        """Whether a large flush or a history needs further commits."""
+        """Whether a large flush, a history or sorted input needs further commits."""
         has_portion = any(clock.has_portion for clock in self.built.histories)
+        has_portion = has_portion or any(sorter.has_portion for sorter in self.built.sorters)
         return has_portion or any(query.has_parts for query in self.built.queries)
 
     def satisfied(self) -> list[int]:
@@ -383,8 +389,8 @@ class Runner:
         return [index for index, producer in enumerate(self.context.inputs) if producer.source in sources]
 
     def close_queries(self) -> None:
-        """No input follows. End the inputs of the histories and queries that may then need several commits."""
-        for clock in self.built.histories:
+        """No input follows. End the inputs of the clocks and queries that may then need several commits."""
+        for clock in [*self.built.histories, *(sorter.clock for sorter in self.built.sorters if sorter.is_finished)]:
             for index in sorted(clock.all_inputs()):
                 self.end_input(index)
         if any(clock.has_history for clock in self.built.histories):  # it must not pause for another input

@@ -109,11 +109,12 @@ class Sessions(Windowed):
         gap, reducer, table = self.gap, self.node.reducer, self.sessions
         sessions = sessions_in(stored) if stored else []
         near = sessions and [one for one in sessions if one[FIRST] - gap < time < one[LAST] + gap > now]
-        if time < now and time < self.state.task.data.get(CLOSED, NEVER) and all(time < one[FIRST] for one in near):
-            self.refuse_if_retried()  # it may belong to a session that has been emitted
+        is_doubtful = time < now and (self.context.is_retried or self.node.clock is None)
+        if is_doubtful and time < self.state.task.data.get(CLOSED, NEVER) and all(time < one[FIRST] for one in near):
+            raise self.too_late('its window has closed')  # it may belong to a session that has been emitted
         if not near:
             if time + gap <= now:
-                self.drop_late(record, time, now)
+                self.drop_late(record)
                 return None
             time |= 0  # a copy without the spare digit that arithmetic leaves in CPython: 32 bytes instead of 48
             new = time, time, reducer.fold(record, reducer.new()), time if now == time else now, rank

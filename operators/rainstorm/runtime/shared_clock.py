@@ -134,9 +134,9 @@ class SharedClock(RelayedClock):
         return list(zip(own.times or (), orders, own.ranks or (), own.keys or (), own.values, origins, events))
 
     def _sort(self, chunk: Chunk, split_order: int) -> None:
-        self._flush(self._entries(chunk), *self._output_mark())
+        self.flush(self._entries(chunk), *self._output_mark())
 
-    def _give(self, chunk: Chunk) -> None:
+    def give(self, chunk: Chunk) -> None:
         self._emit_ranked(self._own_records(chunk), repeat(self._order))
 
     def _give_ready(self, entries: list[tuple[Any, ...]], watermark: int, order: int) -> None:

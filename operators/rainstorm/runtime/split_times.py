@@ -48,6 +48,8 @@ class SplitOutliers:
         clock = self._clock
         if clock.late == END or clock.node.time is ARRIVAL:  # no record decides the watermark
             return False
+        if clock.sorter and clock.sorter.is_finished:
+            return False
         return self.wrong_clocks.needs_check(split_id, highest, newest_in(clock.splits.data[split_id]))
 
     def find(self, split_id: SplitId, times: Sequence[int], newest: int | None = None) -> tuple[list[int], int | None]:

@@ -244,7 +244,7 @@ class SplitTracker(StatefulOperator):
                 heappush(self._marks, mark)
         return None
 
-    def _output_mark(self) -> tuple[int, int]:
+    def mark_of_splits(self) -> tuple[int, int]:
         """The output watermark, and the order of the last split whose records at that time may leave."""
         if self._is_blocked():
             self.held_by = None

@@ -139,18 +139,15 @@ class Windowed(StatefulOperator):
                 self.results.add([result], tick - 1, (EARLY, cause))
         self.results.flush()
 
-    def refuse_if_retried(self) -> None:
-        """The record is behind a closed window. On a timed stream, only a retried record can be."""
-        if self.node.clock is None or self.context.is_retried:
+    def refuse_unless_allowed(self) -> None:
+        """The record is behind a closed window. Only the aggregate's own `late` or `on_late` lets it be left out."""
+        clock = self.node.clock
+        if clock is None or self.context.is_retried or not (clock.has_late or self.node.on_late):
             raise self.too_late('its window has closed')
 
-    def drop_late(self, record: Any, time: int, watermark: int) -> None:
+    def drop_late(self, record: Any) -> None:
         node = self.node
-        self.refuse_if_retried()
+        self.refuse_unless_allowed()
         self.context.late[node] += 1
         if node.on_late is not None:
             finished(node.on_late(record), node.on_late)
-        else:
-            from .stamps import warn_of_late
-
-            warn_of_late(node.label, time, watermark + (node.clock.late if node.clock else 0), node.clock)

@@ -15,6 +15,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from .compile.awaited import awaited_tables
+from .compile.closing_bounds import closing_bounds
 from .compile.compiler import compile_query
 from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text, widens_numbers
 from .compile.copied_columns import copied_columns, loaded_columns
@@ -120,7 +121,7 @@ if TYPE_CHECKING:
     from .read.row_groups import RowGroups
     from .run.deferred_rows import Admitted, DeferredBatch
     from .run.event_times import undeclared_times
-    from .run.late_rows import Horizon, Split
+    from .run.late_rows import ANY_ORDER, Horizon, LateRule, Split
     from .run.view import View
     from .run.view_input import Absorbed
 else:
@@ -174,7 +175,7 @@ _IMPORTED_ON_USE = {
     '.read.row_groups': ['RowGroups'],
     '.run.deferred_rows': ['Admitted', 'DeferredBatch'],
     '.run.event_times': ['undeclared_times'],
-    '.run.late_rows': ['Horizon', 'Split'],
+    '.run.late_rows': ['ANY_ORDER', 'Horizon', 'LateRule', 'Split'],
     '.run.view': ['View'],
     '.run.view_input': ['Absorbed'],
 }
@@ -182,6 +183,7 @@ _IMPORTED_ON_USE = {
 __all__ = [
     'ALL_PLACES',
     'ADDED',
+    'ANY_ORDER',
     'AT_POSITION',
     'BYTES',
     'CAST_COMMA',
@@ -266,6 +268,7 @@ __all__ = [
     'Horizon',
     'Input',
     'Keep',
+    'LateRule',
     'LibraryError',
     'Lines',
     'Load',
@@ -316,6 +319,7 @@ __all__ = [
     'check_function_names',
     'choose',
     'column_of_path',
+    'closing_bounds',
     'comma_columns',
     'common_type',
     'compile_query',

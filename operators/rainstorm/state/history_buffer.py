@@ -64,19 +64,25 @@ class HistoryBuffer:
         first = self._table.first_key()
         return None if first is None else int(first[0])
 
-    def take(self, before: int, most: int) -> list[tuple[int, int, Any]]:
-        """Removes up to `most` entries before a time. Returns the time, rank and record of those without a claim."""
+    def take(self, before: int, most: int) -> tuple[list[tuple[int, int, Any]], list[tuple[int, int, Any]]]:
+        """Removes up to `most` entries before a time. Returns the time, rank and record of those without a claim.
+
+        A claim whose key lacks a value identifies no record, so those that it matches are returned apart.
+        """
         task = self._state.task
         claimed_at, claimed = task.data.get('claimed', (None, set()))
         records = []
+        doubtful = []
         for time, kind, rank, content in self._table.pop((before,), most):
             if kind == _CLAIM:
                 if time != claimed_at:
                     claimed_at, claimed = time, set()
                 claimed.add(content)
-            elif time == claimed_at and self._key_of(content) in claimed:
-                task.put('has duplicates', True)
-            else:
+            elif time != claimed_at or (key := self._key_of(content)) not in claimed:
                 records.append((time, rank, content))
+            elif '' in key:
+                doubtful.append((time, rank, content))
+            else:
+                task.put('has duplicates', True)
         task.put('claimed', (claimed_at, claimed))
-        return records
+        return records, doubtful

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from os import urandom
 
-from .table import ENTRY_TABLES, DeleteAll
+from .table import ENTRY_TABLES, SORTING, DeleteAll
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -61,7 +61,7 @@ class Patches:
         count = sum(len(values) for values, _ in tables.values())
         if not old and step not in self._mostly_large:
             data = pickled(step, tables)
-            if len(data) < LARGE_BYTES * max(count, 1):
+            if len(data) < LARGE_BYTES * max(count, 1) or SORTING in tables:
                 return data, False
         size = 0
         new: dict[Any, dict[Any, Base]] = {}

@@ -25,10 +25,12 @@ RUN_ENTRIES = 65_536
 
 
 class QueueTable(Table):
-    __slots__ = ('_runs',)
+    __slots__ = ('_run_entries', '_runs')
 
-    def __init__(self, is_logged: bool) -> None:
+    def __init__(self, is_logged: bool, run_entries: int | None = None) -> None:
+        """`run_entries` takes the place of RUN_ENTRIES for large entries."""
         super().__init__(is_logged)
+        self._run_entries = run_entries or RUN_ENTRIES
         self._runs: list[list[Any]] = []  # a heap of sorted lists, which hold the keys in memory
 
     def rebuild(self) -> None:
@@ -42,7 +44,7 @@ class QueueTable(Table):
 
     @property
     def is_full(self) -> bool:
-        return len(self.data) >= RUN_ENTRIES
+        return len(self.data) >= self._run_entries
 
     def push(self, entries: dict[Any, Any]) -> None:
         self.data.update(entries)
@@ -60,10 +62,18 @@ class QueueTable(Table):
             self._add_run(list(loaded))
             if self.is_full:  # (4)
                 keys = sorted(chain.from_iterable(self._runs))
-                kept = RUN_ENTRIES // 4
+                kept = self._run_entries // 4
                 cold.write([(key, key, self.data.pop(key)) for key in keys[kept:]])
                 self._runs = [keys[:kept]]
         return self._runs[0][0] if self._runs else None
+
+    def pop_first(self) -> Any:
+        """Deletes the first entry, and returns its value."""
+        key = self.first_key()
+        self._add_run(heappop(self._runs)[1:])
+        value = self.data[key]
+        self.delete_all([key])
+        return value
 
     def pop(self, before: Any, most: int) -> list[Any]:
         """Deletes up to `most` entries whose keys are below `before`, and returns their values in order."""
@@ -97,7 +107,7 @@ class QueueTable(Table):
             return
         last = max(keys)  # (2)
         self.rebuild()
-        while earlier := self._next_keys(last, RUN_ENTRIES):
+        while earlier := self._next_keys(last, self._run_entries):
             for key in earlier:
                 del self.data[key]
         self.data.pop(last, None)

@@ -21,6 +21,8 @@ TASK = 'task'
 # Tables of records, each stored under a unique id, with the record's key at `ENTRY_KEY`.
 ENTRY_TABLES = ('waiting', 'records', 'staged')
 ENTRY_KEY = 3
+# The table of `block_sort.py`, whose large values never change.
+SORTING = 'sorting'
 
 
 def ARRIVAL(value: Any) -> Any:

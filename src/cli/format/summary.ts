@@ -66,15 +66,11 @@ export function renderSummary(summary: JobSummary, terminal: Terminal = plainTer
 }
 
 /** What --silent keeps of the summary: the reasons why the output may lack results. */
-export function summaryWarnings(summary: JobSummary, late: number): string[] {
+export function summaryWarnings(summary: JobSummary): string[] {
   const warnings: string[] = [];
   if (summary.deadLetters > 0 || summary.outcome === 'cancelled')
     warnings.push(
       [title(summary, plainTerminal), ...failureLines(summary, plainTerminal)].join('\n'),
-    );
-  if (late > 0)
-    warnings.push(
-      `${humanCount(late)} ${late === 1 ? 'record was' : 'records were'} dropped as late`,
     );
   return warnings.map((text) => `warning: ${text}`);
 }

@@ -10,8 +10,8 @@ import type { Operator } from '../../operator/index.ts';
 import { CAUGHT_UP, CLOSING, type InboxBatch, RESTORED } from '../channels/input-queue.ts';
 
 /**
- * Whether the stage may postpone results: it has a query, or a `timed` step with a history. After an edit, results may
- * also be waiting for its first commit mark.
+ * Whether the stage may postpone results: it has a query, or a `timed` step that sorts its input. After an edit,
+ * results may also be waiting for its first commit mark.
  */
 export function needsMarkers(plan: JobPlan, stage: number): boolean {
   const spec = stageSpecOf(plan, stage);

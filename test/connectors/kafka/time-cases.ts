@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Workshop } from '../../crash/program.ts';
-import { oneLine } from '../../helpers/one-line.ts';
+import type { Place } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
 import { start } from '../postgres/killed-job.ts';
 import { follow, lettersOf, readAll } from './jobs.ts';
@@ -17,6 +17,8 @@ const linesOf = (text: string): unknown[] =>
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line));
+const hasDropped = async (place: Place): Promise<boolean> =>
+  /dropped as late/.test((await place.run(['jobs'])).stdout);
 
 kafkaTest('timeField adds the timestamp to each JSON object', async (t, { client, url, place }) => {
   await client.create('dated', 1);
@@ -101,7 +103,7 @@ kafkaTest(
   async (t, { client, url, place }) => {
     await client.create('beacons', 3);
     const query = `WITH e AS (SELECT epoch_ms(ms) AS ts FROM '${url('beacons')}')
-    SELECT minute(ts) AS m, count(*) AS n FROM timed(e, 'ts', idle := '1s') GROUP BY ts`;
+    SELECT minute(ts) AS m, count(*) AS n FROM timed(e, 'ts', '0s', idle := '1s') GROUP BY ts`;
     const sent = (partition: number, minute: number): Sent => {
       return { value: JSON.stringify({ ms: at(minute) }), partition };
     };
@@ -110,8 +112,7 @@ kafkaTest(
     await place.untilLines(3);
     t.deepEqual(place.lines(), ['{"m":1,"n":1}', '{"m":2,"n":2}', '{"m":3,"n":1}']);
     await client.produce('beacons', [sent(2, 4)]);
-    await until(() => /warning: .*dropped.*\n/.test(running.stderr()), { what: 'the late row' });
-    t.regex(oneLine(running.stderr()), /because its watermark had reached .* raise late= or idle=/);
+    await until(() => hasDropped(place), { what: 'the late row' });
     await running.suspend();
   },
 );
@@ -119,7 +120,7 @@ kafkaTest(
 kafkaTest('a keyed topic has a watermark for each partition', async (t, { client, url, place }) => {
   await client.create('carts', 2);
   const query = `SELECT time_bucket(INTERVAL '10 minutes', ts) AS start, sum(n) AS n
-    FROM timed('${url('carts')}', 'ts') GROUP BY start`;
+    FROM timed('${url('carts')}', 'ts', '0s') GROUP BY start`;
   const running = follow(t, place, [
     'sql',
     query,
@@ -164,11 +165,11 @@ kafkaTest('a partition with an open transaction is not idle', async (t, { client
   await client.produce('withheld', [sent(0, 2), sent(1, 1)]);
   await client.call('transact', 'withholding', 'withheld', [sent(0, 3)]);
   await client.produce('withheld', [sent(0, 4)]);
-  const query = `SELECT minute(ts) AS m FROM timed('${url('withheld')}', 'ts', idle := '1s') GROUP BY ts`;
+  const query = `SELECT minute(ts) AS m FROM timed('${url('withheld')}', 'ts', '0s', idle := '1s') GROUP BY ts`;
   const running = follow(t, place, ['sql', query, '--follow', '--to', 'out.txt']);
   await place.untilLines(1); // the other partition is idle
   await client.call('end', 'withholding', true);
-  await until(() => place.lines().length === 4 || running.stderr().includes('dropped'), {
+  await until(async () => place.lines().length === 4 || (await hasDropped(place)), {
     what: 'the withheld messages',
   });
   t.deepEqual(place.lines(), ['{"m":1}', '{"m":2}', '{"m":3}', '{"m":4}']);
@@ -182,13 +183,13 @@ kafkaTest(
       client.produce('widened', [{ value: JSON.stringify({ ts: iso(minute) }), partition }]);
     await client.create('widened', 1);
     await send(0, 1);
-    const query = `SELECT minute(ts) AS m FROM timed('${url('widened')}', 'ts')`;
+    const query = `SELECT minute(ts) AS m FROM timed('${url('widened')}', 'ts', '0s')`;
     const running = follow(t, place, ['sql', query, '--follow', '--to', 'out.txt']);
     await place.untilLines(1);
     await client.call('grow', 'widened', 2);
     await send(1, 2);
     await send(0, 3);
-    await until(() => place.lines().length === 3 || running.stderr().includes('dropped'), {
+    await until(async () => place.lines().length === 3 || (await hasDropped(place)), {
       what: 'the message of the new partition',
     });
     t.deepEqual(place.lines().toSorted(), ['{"m":1}', '{"m":2}', '{"m":3}']);
@@ -213,7 +214,7 @@ for (const [topic, idle] of [
         );
       await client.create(topic, 2);
       await send('r', 30, 31, 2, 3, 14);
-      const query = `SELECT count(*) AS n FROM tumble(timed('${url(topic)}', 'ts'${idle}), '10m') GROUP BY window_start`;
+      const query = `SELECT count(*) AS n FROM tumble(timed('${url(topic)}', 'ts', '0s'${idle}), '10m') GROUP BY window_start`;
       const options = ['--follow', '--key', `${topic}=id`, '--changes', topic, '--to', 'out.txt'];
       const running = follow(t, place, ['sql', query, ...options]);
       if (idle === '') {
@@ -238,7 +239,7 @@ kafkaTest(
     await send(1, 1, at(0));
     const workshop = new Workshop();
     t.teardown(() => workshop.close());
-    const query = `SELECT max(n) AS n FROM timed('${url('frozen_job')}?timeField=ts', 'ts', idle := '1s') GROUP BY ts`;
+    const query = `SELECT max(n) AS n FROM timed('${url('frozen_job')}?timeField=ts', 'ts', '0s', idle := '1s') GROUP BY ts`;
     const job = start(
       await workshop.build(),
       place.dir,

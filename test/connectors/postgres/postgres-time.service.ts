@@ -65,7 +65,11 @@ for (const [table, options] of [
     postgresMissing,
     `the order of transactions decides what is late: ${table}`,
     async (t) => {
-      const days = await paidByDay(t, table, (url) => `timed(${url(table)}, created${options})`);
+      const days = await paidByDay(
+        t,
+        table,
+        (url) => `timed(${url(table)}, created, '0s'${options})`,
+      );
       await days.upTo(1);
       await server.sql(`DO $$ BEGIN
       SET synchronous_commit = off;
@@ -113,7 +117,7 @@ testUnless(postgresMissing, 'a backlog in the log does not count as idle time', 
   const { run, suspend, results } = await idleTable(
     t,
     'behind',
-    (url) => `SELECT n FROM timed(source(${url}, inserts := true), created, idle := '1ms')`,
+    (url) => `SELECT n FROM timed(source(${url}, inserts := true), created, '0s', idle := '1ms')`,
   );
   await suspend();
   // The server sends nothing while it decodes the changes of another table.

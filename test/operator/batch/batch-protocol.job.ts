@@ -127,7 +127,7 @@ test('counts of steps, late records and those of the user come with the answers'
 def parse(line):
     if line == '0': rainstorm.count('no time')
     return {'at': int(line)}
-@lines.aggregate(time='at', time_format='%s', every='1min')
+@lines.aggregate(time='at', time_format='%s', every='1min', late='0s')
 def n(row, n=0): return n + 1`;
   const { pool } = await streamOf(t, steps);
   const sums: Record<string, number> = {};
@@ -138,7 +138,7 @@ def n(row, n=0): return n + 1`;
   for (; part !== null; part = await part.rest) add(part);
   add(await pool.finish());
   const expected = { 'parse.in': 4, 'parse.out': 4, 'n.in': 4, 'n.out': 2 };
-  t.deepEqual(sums, { ...expected, 'n.late': 1, 'counted.no time': 2, warnings: 1 });
+  t.deepEqual(sums, { ...expected, 'n.late': 1, 'counted.no time': 2 });
 });
 
 test('the record that ends its process is found among others', async (t) => {

@@ -5,10 +5,10 @@ import unittest
 from datetime import date, datetime, timedelta, timezone, tzinfo
 from decimal import Decimal
 from email.utils import format_datetime
-from unittest import mock
 
 import rainstorm
 from harness import Pipeline, form_of
+from rainstorm._errors import UnsupportedError
 from rainstorm._time import TimeReader, iso
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
@@ -181,12 +181,60 @@ class Windows(unittest.TestCase):
         self.assertEqual(windows(['0001-01-01', '9999-12-30T23:59:59.999999'], every='1d'),
                          ([('0001-01-01T00:00:00Z', 1), ('9999-12-30T00:00:00Z', 1)], []))
 
-    def test_a_number_in_january_1970_gets_a_warning(self):
-        for value, time_format, count in ((2012, None, 1), ('46085.5', None, 1), (46085, '%s', 0), (2012, '%Y', 0),
-                                          ('1970-01-01', None, 0), (1_700_000_000, None, 0)):
-            with self.subTest(value), mock.patch('rainstorm._time.warn') as warn:
-                read(value, time_format)
-                self.assertEqual(warn.call_count, count)
+    def test_input_that_begins_with_a_year_or_a_spreadsheet_date_is_refused(self):
+        for value, remedy in ((2012, "time_format='%Y'"), ('46085.5', r'timedelta\(days=number\)')):
+            with self.subTest(value), self.assertRaisesRegex(UnsupportedError, f"{remedy}.*time_format='%s'"):
+                rainstorm.jsonl().timed('at').test({'at': value})
+
+    def test_small_numbers_are_seconds_if_they_are_declared_or_begin_elsewhere(self):
+        for values, time_format in (([0, 2012, 46085], None), ([46085], '%s'), (['1970-01-01T12:00:00Z'], None)):
+            records = [{'at': value} for value in values]
+            self.assertEqual(rainstorm.jsonl().timed('at', time_format=time_format).test(*records), records)
+
+    def test_a_format_without_a_year_is_refused(self):
+        with self.assertRaisesRegex(ValueError, 'has no year. Pass as the time a function'):
+            rainstorm.jsonl().timed('at', time_format='%b %d %H:%M:%S')
+
+
+class LocalTimes(unittest.TestCase):
+    def day_of(self, value, **options):
+        days = rainstorm.jsonl().timed(lambda record: value, **options)
+        [day] = days.aggregate({'n': rainstorm.agg.count()}, every='1d', zone='America/New_York').test({})
+        return day.start[:10]
+
+    def test_with_zone_a_time_without_an_offset_needs_time_zone(self):
+        for value, time_format in (
+            ('2026-03-02 01:00:00', None),
+            ('2026-03-02', None),
+            (20260302010000, None),
+            (datetime(2026, 3, 2, 1), None),
+            (date(2026, 3, 2), None),
+            ('02/03/2026', '%d/%m/%Y'),
+        ):
+            with self.subTest(value):
+                with self.assertRaisesRegex(ValueError, "time_zone='America/New_York' if it is local, or .*'UTC'"):
+                    self.day_of(value, time_format=time_format)
+                for zone, day in ('UTC', '2026-03-01'), ('America/New_York', '2026-03-02'):
+                    self.assertEqual(self.day_of(value, time_format=time_format, time_zone=zone), day)
+
+    def test_an_instant_needs_none_and_ignores_it(self):
+        for value in (
+            '2026-03-02T01:00:00Z',
+            '2026-03-02T02:00+01:00[Europe/Berlin]',
+            '20260302T010000Z',
+            '2026/3/2 1:00 AM UTC',
+            '02/Mar/2026:01:00:00 +0000',
+            'Sun, 1 Mar 2026 20:00:00 EST',
+            1772413200,
+            datetime(2026, 3, 2, 1, tzinfo=timezone.utc),
+        ):
+            found = {self.day_of(value), self.day_of(value, time_zone='America/Los_Angeles')}
+            self.assertEqual(found, {'2026-03-01'}, value)
+
+    def test_time_zone_follows_daylight_saving_time(self):
+        reader = TimeReader('test', time_zone='Europe/Berlin')
+        found = [iso(reader.read(f'2026-03-29 0{hour}:30:00')) for hour in (1, 3, 1)]
+        self.assertEqual(found, ['2026-03-29T00:30:00Z', '2026-03-29T01:30:00Z', '2026-03-29T00:30:00Z'])
 
 
 if __name__ == '__main__':

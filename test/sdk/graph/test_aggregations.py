@@ -195,7 +195,7 @@ class Windows(unittest.TestCase):
             ('2026-03-01T00:30:00+01:00', {}, 'days begin at midnight UTC'),
             ('2026-03-01T00:30:00+00:00', {}, None),
             ('2026-03-01', {}, None),
-            ('2026-03-01 00:30', {'zone': 'America/New_York'}, 'is read as UTC'),
+            ('2026-03-01 00:30', {'zone': 'America/New_York', 'time_zone': 'UTC'}, None),
             ('2026-03-01T00:30:00Z', {'zone': 'America/New_York'}, None),
         ]:
             with self.subTest(time), mock.patch('rainstorm._time.warn') as warn:

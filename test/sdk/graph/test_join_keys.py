@@ -93,12 +93,12 @@ def is_narrow_match(one, other):
     return is_match(one, other) and (one == other or {one, other}.isdisjoint((2, 7, 8)))
 
 
-def random_job(dice, kind, matching=is_match):
+def random_job(dice, kind, matching=is_match, late='0s'):
     """An outer join, or a left one with `latest`, and its results."""
     mains, others = ([(2 * n + odd, dice.randrange(len(KEYS))) for n in range(25)] for odd in (1, 0))
     options = {**KINDS[kind], **({'after': '1h'} if kind == 'interval' else {})}
     script = f"""import decimal, rainstorm
-main, other = (rainstorm.jsonl(name).timed('at', time_format='%s') for name in ('main', 'other'))
+main, other = (rainstorm.jsonl(name).timed('at', {late!r}, time_format='%s') for name in ('main', 'other'))
 def key(record):
     key = decimal.Decimal(record['k'][0]) if isinstance(record['k'], list) else record['k']
     return {dice.choice(('key', '(key, 5)'))}
@@ -142,7 +142,8 @@ class Tasks(unittest.TestCase):
     def test_a_savepoint_distributes_keys_by_group(self):
         for seed in range(scaled(4, 8)):
             dice = random.Random(seed)
-            job = random_job(dice, list(KINDS)[seed % 4])
+            late = '0s' if seed % 3 == 2 else None  # without it, the savepoint has input that is being sorted
+            job = random_job(dice, list(KINDS)[seed % 4], late=late)
             with small_limits(dice):
                 old, new = (SavepointEngine(job.script, job.files, tasks, dice) for tasks in (dice.choice((1, 2)), 3))
                 old.run(dice.choice((5, 15)))

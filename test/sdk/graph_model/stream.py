@@ -105,8 +105,8 @@ class Stream:
             yield item._replace(time=at), highest - late
             newest[item.split], heard[item.split] = max(at, highest), now
 
-    def timed(self, time, late=None, idle=None, time_format=None, name=None):
-        items = list(self._with_watermarks(time, time_format, duration(late), idle))
+    def timed(self, time, late=None, idle=None, time_format=None, time_zone=None, name=None):
+        items = list(self._with_watermarks(time, time_format, NEVER if late is None else duration(late), idle))
         self.is_whole = False
         self.rejected = [Item(item.record) for item, watermark in items if item.time < watermark]
         self.model.late_records += len(self.rejected)
@@ -128,7 +128,7 @@ class Stream:
     def aggregate(
         self, fn, key=None, time=None, time_format=None, late=None, idle=None, on_late=None, every=None, last=None,
         zone=None, offset=None, gap=None, size=None, ttl=None, emit='end', merge=None, stateful=False, name=None,
-        was=None, version=1, upgrade=None, repeatable=True,
+        was=None, version=1, upgrade=None, repeatable=True, time_zone=None,
     ):  # fmt: skip
         reducer = Builtins(fn) if isinstance(fn, dict) else Function(fn, name)
         windows = every and Windows(every, last, zone, offset)

@@ -13,7 +13,7 @@ from rainstorm.runtime.received import in_runs
 from rainstorm.state.store import IncompatibleJobError, IncompatibleStateError
 
 SOURCE = {'source': 's', 'name': 'in', 'records': {'format': 'lines'}, 'bounded': False, 'splits': True}
-TIMED = "s.timed('t', time_format='%s')\n"
+TIMED = "s.timed('t', time_format='%s', late='0s')\n"
 
 
 class Task:

@@ -34,7 +34,7 @@ class Savepoints(unittest.TestCase):
     def test_records_that_wait_for_timed_can_still_be_late(self):
         script = (
             "import rainstorm\ns = rainstorm.jsonl('in')\n"
-            "s.join(rainstorm.jsonl('table'), key='k')(lambda record, row: record)\ns.timed('t').to('out')"
+            "s.join(rainstorm.jsonl('table'), key='k')(lambda record, row: record)\ns.timed('t', late='0s').to('out')"
         )
         lines = (json.dumps({'k': 1, 't': 10**9 + t}) for t in (50, 1, 2, 3, 4, 5, 6, 7, 60))
         files = {'in': '\n'.join(lines), 'table': '{"k": 1}'}

@@ -46,7 +46,8 @@ class Job:
         wanted = {'name': part['name'], 'plan': {'parallel': False, 'splitSources': []}, 'outputs': part['outputs']}
         inputs = [{'source': one, 'name': one, 'records': {'format': 'jsonl'}} for one in names]
         queries = {one['step']: one for one in compiled['queries']}
-        process.ask({'kind': 'open', 'part': wanted, 'inputs': inputs, 'queries': queries, 'dataFormat': 4})
+        opening = {'part': wanted, 'inputs': inputs, 'queries': queries, 'unbounded': names[: 1 + follows_payments]}
+        process.ask({'kind': 'open', 'dataFormat': 4, **opening})
         self.alerts: list[int] = []
         self.answer: dict[str, Any] = {}
         self.names = names

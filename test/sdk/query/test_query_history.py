@@ -10,6 +10,7 @@ from unittest import mock
 import rainstorm
 from local_process import LocalProcess
 from rainstorm.runtime import history_clock
+from rainstorm.runtime.context import UnsupportedError
 from rainstorm.state import cold_queue, disk, history_buffer, queue_table
 from soak import scaled
 from timed_job import DAY, YEAR, TimedJob, seconds_of, text_of
@@ -116,9 +117,8 @@ def random_run(script, seed):
 
 class History(unittest.TestCase):
     def setUp(self):
-        self.warn = mock.Mock()
         for patch in (
-            mock.patch.multiple(history_clock, PORTION_ENTRIES=11, warn=self.warn),
+            mock.patch.object(history_clock, 'PORTION_ENTRIES', 11),
             mock.patch.object(queue_table, 'RUN_ENTRIES', 20),
             mock.patch.object(cold_queue, 'BLOCK_ENTRIES', 4),
             mock.patch.multiple(disk, BLOCK_ENTRIES=4, BUCKETS=4),
@@ -137,10 +137,9 @@ class History(unittest.TestCase):
             for seed in range(scaled(2, 30)):
                 with self.subTest(kind, seed=seed):
                     self.check_windows(script, seed)
-        self.warn.assert_not_called()
 
-    def test_planted_bug_without_claims_the_overlap_counts_twice(self):
-        with mock.patch.object(history_buffer.HistoryBuffer, 'claim'), self.assertRaises(AssertionError):
+    def test_planted_bug_without_claims_no_overlap_is_found(self):
+        with mock.patch.object(history_buffer.HistoryBuffer, 'claim'), self.assertRaises(UnsupportedError):
             self.check_windows(COUNTS['python'], 0)
 
     def test_python_steps_get_all_records_in_time_order(self):
@@ -183,16 +182,45 @@ class History(unittest.TestCase):
         job.notify()
         self.assertEqual(job.ids(), [1])
 
-    def test_a_history_without_an_overlap_is_reported(self):
+    def test_a_history_without_an_overlap_fails_before_its_first_result_unless_the_key_is_empty(self):
+        def after_a_gap(script):
+            job = HistoryJob(script)
+            job.send_history(*(event(number, number) for number in range(30)))
+            job.end_history()
+            job.send('a', event(30, 100))
+            return job
+
+        for script in python(), sql(f"SELECT id FROM timed(t, 'ts', {HISTORY})"):
+            job = after_a_gap(script.replace("key='id'", 'key=[]').replace('key := ID', 'key := []'))
+            job.end()
+            self.assertEqual(sorted(job.ids()), list(range(31)))
+        with self.assertRaisesRegex(UnsupportedError, r'ends at 2026-03-01T10:00:29Z.* write key=\[\]'):
+            after_a_gap(python())
+
+    def test_a_history_whose_keys_match_none_of_the_source_fails(self):
         job = HistoryJob(python())
         job.send_history(event(1, 0))
         job.end_history()
-        job.send('a', event(3, 100))
-        self.assertRegex(self.warn.call_args[0][1], 'no record of its source .* ends at 2026-03-01T10:00:00Z')
+        with self.assertRaisesRegex(UnsupportedError, 'found no record of its source in the history'):
+            job.send('a', event('one', 0), event(3, 100))
 
-    def test_a_missing_key_is_reported(self):
-        HistoryJob(python()).send('a', 0)
-        self.assertIn('without a value for the key id', self.warn.call_args[0][1])
+    def test_an_archived_record_that_may_be_one_of_the_source_without_a_key_is_a_dead_letter(self):
+        job = HistoryJob(python())
+        job.send_history(event(None, 0), event(None, 1), event(2, 2))
+        job.end_history()
+        job.send('a', event(None, 1), event(2, 2), event(3, 100))
+        self.assertEqual(job.ids(), [None, None, 2])
+        self.assertEqual([json.loads(letter['value']) for letter in job.failed], [event(None, 1)])
+
+    def test_without_late_a_late_record_of_the_source_is_a_dead_letter_because_the_history_may_have_it(self):
+        for script in COUNTS['python'].replace("late='10s', ", ''), COUNTS['sql'].replace("late := '10s', ", ''):
+            job = HistoryJob(script)
+            job.send_history(event(1, 0), event(2, 5))
+            job.end_history()
+            job.send('a', event(2, 5), event(3, 10))
+            job.send('a', event(1, 0))
+            job.end()
+            self.assertEqual(([window['n'] for window in job.results], len(job.failed)), ([3], 1))
 
     def test_a_stream_can_be_its_own_history_or_that_of_another(self):
         records = [event(2, 100), event(1, 0)]

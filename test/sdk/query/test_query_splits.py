@@ -7,7 +7,6 @@ from collections import Counter
 from unittest import mock
 
 from local_process import LocalProcess
-from rainstorm.runtime import clock
 from rainstorm.runtime.query import table_clock
 from timed_routes import on_route
 
@@ -59,20 +58,14 @@ def outcome(query, batches, route, time_type='TIMESTAMP'):
         bypasses.append(bypass(*args))
         return bypasses[-1]
 
-    warn = mock.Mock()
-    with (
-        on_route(route),
-        mock.patch.object(table_clock, 'warn_of_late', warn),
-        mock.patch.object(clock, 'warn_of_late', warn),
-        mock.patch.object(table_clock.QueryClock, 'bypass', counted),
-    ):
+    with on_route(route), mock.patch.object(table_clock.QueryClock, 'bypass', counted):
         for frame in [*frames, ({'kind': 'end'}, b'')]:
             answers = process.ask(*frame)
             results.append(b''.join(data for _, data in answers).splitlines())
             for head, _ in answers:
                 late.update(head.get('late', {}))
                 failed += len(head.get('failed', ()))
-    return (results, late, failed, [one.args[:3] for one in warn.call_args_list[:1]]), sum(bypasses)
+    return (results, late, failed), sum(bypasses)
 
 
 class TimedSplits(unittest.TestCase):
@@ -97,7 +90,7 @@ class TimedSplits(unittest.TestCase):
             self.assertEqual(outcome(query, random_batches(random.Random(1))[:5], 'text')[1] == 0, is_sorted, query)
 
     def test_a_later_step_that_takes_event_time_gets_the_rows_sorted(self):
-        with mock.patch(f'{__name__}.SCRIPT', SCRIPT.replace(".to('out')", ".timed('ts').to('out')")):
+        with mock.patch(f'{__name__}.SCRIPT', SCRIPT.replace(".to('out')", ".timed('ts', late='0s').to('out')")):
             found, bypassed = outcome(f'SELECT n, ts {TIMED}', random_batches(random.Random(1)), 'text')
         self.assertEqual((bypassed, list(found[1])), (0, ['timed']))
 

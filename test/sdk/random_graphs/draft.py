@@ -102,7 +102,7 @@ class Draft:
         return self.pick(
             *["time='at'"] * 3,
             "time=lambda r: spelled(r, '%Y-%m-%dT%H:%M:%SZ')",
-            "time=lambda r: spelled(r, '%S %M %H %d/%m/%Y'), time_format='%S %M %H %d/%m/%Y'",
+            "time=lambda r: spelled(r, '%S %M %H %d/%m/%Y'), time_format='%S %M %H %d/%m/%Y', time_zone='UTC'",
         )
 
     def add(self, *lines, model=None):

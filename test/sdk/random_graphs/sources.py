@@ -119,7 +119,11 @@ def timed(draft, stream, idle=''):
     if draft.followed and not idle:
         idle = draft.maybe("idle='1h'", 0.3) * stream.is_followed  # it ticks, but the test is over before it is due
     name = draft.maybe(f"name='{draft.name('t')}'", 0.3)
-    options = [draft.time_option(), draft.maybe(f'late={draft.duration(0, 1, 3, 3, 10)}', 0.9), idle, name]
+    time = draft.time_option()
+    late = draft.maybe(f'late={draft.duration(0, 1, 3, 3, 10)}', 0.9)
+    if not late and (idle or draft.followed):  # the model only sorts finished input
+        late = "late='0s'"
+    options = [time, late, idle, name]
     draft.add(f'{stream.name}.timed({", ".join(filter(None, options))})')
     stream.is_timed = True
     if draft.chance(0.5):

@@ -63,13 +63,15 @@ STEPS = {
         "other.to('nothing')"
     ),
     'late records': (
-        "scans.transform(with_outlier); scans.timed(lambda one: one['t'], time_format='%s', name='first'); "
+        "scans.transform(with_outlier); scans.timed(lambda one: one['t'], time_format='%s', late='0s', name='first'); "
         "late = scans.late(); scans.filter(lambda one: False); scans.to('nothing'); scans = late"
     ),
     'outer lookup': "scans.join(depots, key='depot')(either)",
     'union with totals': f"depots.aggregate(last, key='id'); depots.{UNWRAP}; scans = rainstorm.union(scans, depots)",
 }
-TIMED = "scans.timed('t', time_format='%s'); scans.transform(lambda one: [one['t'], one['id']]); scans.to('out')"
+TIMED = (
+    "scans.timed('t', time_format='%s', late='0s'); scans.transform(lambda one: [one['t'], one['id']]); scans.to('out')"
+)
 IDLE = TIMED.replace('time_format', "idle='1min', time_format")
 WINDOWS = "scans.aggregate({'n': agg.count()}, time='t', time_format='%s', every='10s', late='0s'); scans.to('out')"
 

@@ -183,7 +183,7 @@ class Windows(unittest.TestCase):
 
         self.assertEqual(outcome(), ([1, 5], 0, 1))
         for owner, name, planted in (
-            (Windowed, 'refuse_if_retried', lambda self: None),
+            (Windowed, 'refuse_unless_allowed', lambda self: None),
             (results, 'own_times', lambda events, times: None),
             (Clock, '_take_retried', lambda self, chunk: None),
         ):
@@ -204,7 +204,7 @@ class IdleSource(unittest.TestCase):
     MERGED = RUNNING + '@s.process(**TTL)\ndef merged(record, state=0):\n    yield record\n    return 0\n'
 
     def test_a_retried_record_passes_a_merge_after_the_earlier_results_of_its_key(self):
-        timed = "s.timed('at')\nTTL = {'ttl': '1d'}\n"
+        timed = "s.timed('at', late='0s')\nTTL = {'ttl': '1d'}\n"
         for before in 'TTL = {}\n', timed, timed + 's.filter(price)\n':
             with self.subTest(before):
                 job = Job(before + self.MERGED, True).feed((1, '1'), (2, '$100'), (3, '5')).retry()
@@ -212,7 +212,7 @@ class IdleSource(unittest.TestCase):
                 self.assertEqual(job.feed((4, '1')).end().sums(), [1, 6, 106, 107])
 
     def test_a_retried_record_passes_a_union(self):
-        other = "s.timed('at')\no = s.branch()\no.filter(lambda r: False)\n"
+        other = "s.timed('at', late='0s')\no = s.branch()\no.filter(lambda r: False)\n"
         job = Job(other + self.RUNNING + 's = rainstorm.union(o, s)\n', False)
         self.assertEqual(job.feed((1, '1'), (2, '$100'), (3, '5')).retry().sums(), [1, 6, 106])
 
@@ -290,7 +290,7 @@ class OtherSteps(unittest.TestCase):
 
     def test_after_a_step_with_state_a_failure_loses_only_its_own_value(self):
         twice = "@s.transform\ndef twice(record):\n    yield {**record, 'price': '1'}\n    yield record\n"
-        for steps in twice + "s.timed('at')\n", TIMED + twice, PROCESS + twice:
+        for steps in twice + "s.timed('at', late='0s')\n", TIMED + twice, PROCESS + twice:
             for is_parallel in False, True:
                 job = Job(steps + 's.transform(price)', is_parallel).feed((1, '$7'), (2, '$8'), (30, '3'), (60, '0'))
                 self.assertEqual(job.results[:4], [1, 1, 1, 3])

@@ -69,14 +69,13 @@ class Timers(unittest.TestCase):
         with self.assertRaisesRegex(UnsupportedError, 'returned creates a timer but does not yield it'):
             results_of(returned, 0)
 
-    def test_a_number_that_looks_like_a_delay_causes_a_warning(self):
+    def test_a_number_that_looks_like_a_delay_fails_its_record(self):
         def delayed(record, count=0):
             yield rainstorm.timer(3_600_000)
             return 1
 
-        with mock.patch.object(process, 'warn') as warn:
-            self.assertEqual([count for _, count in results_of(delayed, 0, 1)], [1, 1])
-        self.assertIn('pass a duration', warn.call_args[0][1])
+        with self.assertRaisesRegex(ValueError, 'is a Unix time long past; for a delay, pass a duration'):
+            results_of(delayed, 0)
 
     def test_a_timer_may_be_created_early_and_yielded_only_sometimes(self):
         def sometimes(record, count=0):

@@ -40,15 +40,17 @@ class Results(unittest.TestCase):
         for is_short, counts, late in ((True, [4, 1, 2], 0), (False, [2, 2], 3)):
             ran = run(script, files, 2, is_short=is_short)
             self.assertEqual([window['n'] for window in ran.sinks['out']], counts)
-            self.assertEqual(sum(number for key, number in ran.counts.items() if key[0] == 'late'), late)
+            self.assertEqual(len(ran.letters), late)
 
     def test_a_timed_query_keeps_a_watermark_for_each_file(self):
-        query, types = "SELECT count(*) AS n FROM timed(t, 'at')", {'at': 'TIMESTAMPTZ'}
-        script = f"import rainstorm\nrainstorm.sql({query!r}, types={types}, t=rainstorm.csv('in*')).to('out')"
+        types = {'at': 'TIMESTAMPTZ'}
         text = b'at,n\n2026-10-10 12:00:00 Europe/Berlin,1\nsoon,2\n2026-10-10T11:00:00Z,3\n2026-10-10T09:00:00Z,4\n'
-        for files in ({'in': text}, {'in1': text, 'in2': text}):
-            ran = run(script, files)
-            self.assertEqual((ran.sinks['out'], len(ran.letters)), ([{'n': 2 * len(files)}], len(files)))
+        for late, counted in ((", late := '0s'", 2), ('', 3)):
+            query = f"SELECT count(*) AS n FROM timed(t, 'at'{late})"
+            script = f"import rainstorm\nrainstorm.sql({query!r}, types={types}, t=rainstorm.csv('in*')).to('out')"
+            for files in ({'in': text}, {'in1': text, 'in2': text}):
+                ran = run(script, files)
+                self.assertEqual((ran.sinks['out'], len(ran.letters)), ([{'n': counted * len(files)}], len(files)))
 
     def test_a_deletion_is_refused(self):
         script = "import rainstorm\ns = rainstorm.jsonl('in')\ns.transform(rainstorm.Delete)\ns.to('out')"

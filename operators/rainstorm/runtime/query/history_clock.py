@@ -30,6 +30,9 @@ class QueryHistoryClock(QueryClock, HistoryClock):
         """A query without a plan would hold the rows in memory."""
         return self._time_reader.awaits_other_sample(self._side) or super()._is_paused
 
+    def _uncountable(self, chunk: Chunk, behind: list[int]) -> list[int]:
+        return HistoryClock._uncountable(self, chunk, behind)
+
     def can_bypass(self, count: int) -> bool:
         return not self.has_history and super().can_bypass(count)
 
@@ -66,7 +69,7 @@ class QueryHistoryClock(QueryClock, HistoryClock):
 
     def _sort(self, chunk: Chunk, split_order: int) -> None:
         if self._passes_unsorted:
-            self._give(chunk)
+            self.give(chunk)
             self._release()
         else:
             super()._sort(chunk, split_order)
@@ -76,7 +79,7 @@ class QueryHistoryClock(QueryClock, HistoryClock):
             super()._merge_in(entries)
             return
         for chunk, _ in chunks_of(entries):
-            self._give(chunk)
+            self.give(chunk)
         self._release()
 
 

@@ -23,8 +23,9 @@ from time import monotonic
 from ..._errors import UnsupportedError
 from ..._warnings import warn
 from ...graph.query import Query
-from ...sql.api import MERGE, READ, read_marks
+from ...sql.api import MERGE, READ, default_alias, read_marks
 from ..chunk import FOREVER
+from ..context import Failure, TooLateError
 from ..sinks import LineSink
 from .consumers import keeps_arrays, output_operators
 from .job_clock import JobClock
@@ -282,6 +283,7 @@ class QueryOperator(QueryTables):
             return
         if self.state.binding.plan is None and self._held.data and not self._task('open'):
             self._bind(is_due=has_batch is None or not has_batch(0))
+        self._catch_up()
         take_watermarks(self.context, self.node, self.state)
         self.clock.tick()
         if self.state.binding.plan is not None and self.state.view.needs_flush:
@@ -400,7 +402,19 @@ class QueryOperator(QueryTables):
         if late := self.state.view.take_late_changes():
             if refusal := self._stray_refusal():
                 raise UnsupportedError(refusal)
-            self.context.late[self.node] += late
+            self._report_late_changes(late)
+
+    def _report_late_changes(self, count: int) -> None:
+        """A flush only counts the changes that closed windows have missed, so one dead letter stands for them all."""
+        tables = [table for side, table in enumerate(self.node.tables) if self.keeps_late(side)]
+        if all(table.has_late for table in tables):
+            self.context.late[self.node] += count
+            return
+        changes = 'a change' if count == 1 else f'{count:,} changes'
+        remedy = 'set late in timed() to wait longer, or to leave such changes out'
+        error = TooLateError(f'{changes} came after the window had closed; {remedy}')
+        names = ', '.join(default_alias(table.name) for table in tables)
+        self.context.failed(Failure(error, f'{changes} of {names}', {0: self.node.rejects_as}))
 
     def _stray_refusal(self) -> str | None:
         """Why a late change must fail the job, if a table of changes began with times from a wrong clock."""

@@ -21,12 +21,11 @@ from ...graph.graph import reachable
 from ...graph.nodes import Sink
 from ...graph.query import ROWS, Query, QueryOutput, TableClock
 from ...graph.time import Timed
-from ...sql.api import Split, TypeCheck, find_tables, outline_of, undeclared_times
+from ...sql.api import ANY_ORDER, Split, TypeCheck, find_tables, outline_of, undeclared_times
 from ..chunk import FOREVER, NEVER, Chunk
 from ..clock import Clock
 from ..context import UnsupportedError
 from ..split_times import NEWEST, NEWEST_UNORDERED, newest_in
-from ..stamps import warn_of_late
 from .marked_records import marked_records
 from .originals import RowError
 from .rows import rows_of
@@ -142,6 +141,20 @@ class QueryClock(Clock):
     def may_pause_in_snapshot(self) -> bool:
         return self.node.keeps_key_order
 
+    @property
+    def _lateness(self) -> int:
+        """How far a record that bypasses the sorting may lag an earlier one of its split."""
+        return ANY_ORDER if self.sorter and self.sorter.is_collecting else self.late
+
+    def _uncountable(self, chunk: Chunk, behind: list[int]) -> list[int]:
+        """The query would judge by its own watermark, which depends on where chunks end."""
+        query = self._query
+        bounds = query.closing_bounds(self._side) if query else None
+        if query is None or bounds is None:
+            return behind if query is None or query.state.binding.plan else []
+        rows = chunk.select(behind)
+        return [behind[n] for n in sorted(query.state.view.closed_times(bounds, rows.events or (), rows.times or ()))]
+
     def _refuse_strays(self) -> None:
         if not self.keeps_late:  # only a flush shows whether a change is late (3)
             self.outliers.wrong_clocks.refuse_strays(is_sql=True)
@@ -164,13 +177,13 @@ class QueryClock(Clock):
             self._sort_in(side, chunk)
         elif self.context.is_retried or (self.tracked and self._current_input() is None):  # it belongs to no split
             self.count(self.node, count, 0)
-            self._give(chunk)
+            self.give(chunk)
         elif self._awaits_plan:  # (4)
             split_id, split = self._current_split()
             self._note_activity(split)
             self.count(self.node, count, 0)
             with query.holding(split_id):
-                self._give(chunk)
+                self.give(chunk)
         else:
             self.bypass(count, lambda: self._emitted(chunk))
 
@@ -195,7 +208,7 @@ class QueryClock(Clock):
     def bypass(self, count: int, give: Callable[[], bool]) -> bool:
         """`give` hands `count` records of the current split to the query, or returns False (2)."""
         split_id, split = self._current_split()
-        seen = Split(self.late, max(newest_in(split), self.watermark + self.late))
+        seen = Split(self._lateness, max(newest_in(split), self.watermark + self.late))
         if self.keeps_late:
             marks = (watermark for watermark, _, _ in filter(None, map(self._mark, self._others(split_id))))
             others_may_wake = self._is_all_silent and len(self.splits.data) > 1
@@ -209,7 +222,7 @@ class QueryClock(Clock):
     def absorb_held(self, split_id: SplitId, give: Callable[[], bool]) -> None:
         """As `bypass`, for records that the query has held. Call `settle` after the last of them (4)."""
         split = self.splits.data.get(split_id) or self._open(split_id)
-        seen = Split(self.late, newest_in(split))
+        seen = Split(self._lateness, newest_in(split))
         if self.keeps_late:
             newest_times = []
             for other in self._others(split_id):
@@ -242,10 +255,8 @@ class QueryClock(Clock):
             self.changed[split_id] = seen.counted
         if seen.has_times and seen.newest != seen.counted:  # (5)
             split[NEWEST_UNORDERED:] = [seen.newest]
-        if seen.first_late is not None:
-            self._refuse_strays()
-            if not self.node.handles_late:
-                warn_of_late(self.node.label, *seen.first_late, self.node)
+        self._refuse_strays()
+        if seen.dropped:
             self.context.late[self.node] += seen.dropped
             self.count(self.node, 0, -seen.dropped)
         return True
@@ -282,7 +293,7 @@ class QueryClock(Clock):
         """The query rejects a record without a time, unless its view filters it out."""
         self.count(self.node, len(chunk.values), 0)
         if self._query is not None:
-            self._give(chunk)
+            self.give(chunk)
             return
         error = RowError(f'the row does not fit its table, or has no finite event time in {self.node.time}')
         failures = []

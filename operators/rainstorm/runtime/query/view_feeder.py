@@ -9,7 +9,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 
 from ..._dataclass import replace
-from ..._warnings import warn
+from ...graph.graph import reachable
 from ...graph.nodes import Source
 from ...graph.query import MESSAGES, ROWS, Query
 from ...sql.api import (
@@ -20,15 +20,16 @@ from ...sql.api import (
     RELAYED_CHANGES,
     DataError,
     Format,
+    LateRule,
     RunError,
     Split,
     TypeCheck,
     as_column,
+    closing_bounds,
     outline_of,
 )
 from ..chunk import FOREVER
 from ..context import UnsupportedError
-from ..stamps import warn_of_late
 from ..wrong_clocks import SplitCheck, WrongClocks
 from .key_spellings import KeySpellings
 from .originals import RowError
@@ -39,12 +40,14 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from ...formats.data_types import DataType
-    from ...sql.api import Absorbed, Horizon
+    from ...sql.api import Absorbed, Horizon, Plan
     from ..context import Context
     from .originals import Describe
 
 # The microseconds that DuckDB's timestamps can hold.
 TIME_RANGE = (-9_223_372_022_400_000_000, (1 << 63) - 2)
+_RETRIED_TOO_LATE = 'the row cannot be retried, because the watermark has passed its event time'
+_TOO_LATE = 'the row is behind the watermark; set late in timed() to wait longer, or to leave such rows out'
 
 
 class ViewFeeder(TypedTables):
@@ -54,6 +57,39 @@ class ViewFeeder(TypedTables):
         self._horizon: Horizon | None = None  # of that split
         self._absorbed_bytes = 0  # since a flush was last considered
         self._key_spellings: dict[int, KeySpellings] = {}
+        self._bounds: dict[int, tuple[Plan, list[str] | None]] = {}  # by side, with the plan that has them
+        # The tables whose watermarks stand still until they end, or until a scheduled run has caught up.
+        unordered = [side for side, table in enumerate(node.tables) if not table.has_late]
+        self._scheduled_sides = [side for side in unordered if context.is_scheduled(node.inputs[side])]
+        self._finished_sides = [side for side in unordered if context.is_finished(node.inputs[side])]
+
+    def closing_bounds(self, side: int) -> list[str] | None:
+        """As in `LateRule`. None if no row behind the watermark may count."""
+        plan = self.state.binding.plan
+        table = self.node.tables[side]
+        if plan is None or table.has_late or table.has_late_reader or table.has_history:
+            return None
+        if side not in self._bounds or self._bounds[side][0] is not plan:
+            consumers = self.context.graph.consumers
+            steps = reachable([self.node], lambda step: [consumer for consumer, _ in consumers[step]])
+            has_later_query = any(isinstance(step, Query) and step is not self.node for step in steps)
+            self._bounds[side] = plan, closing_bounds(plan, plan.inputs.index(self._spec(side)), has_later_query)
+        return self._bounds[side][1]
+
+    def _late_rule(self, side: int) -> LateRule:
+        if not self._spec(side).is_timed:
+            return LateRule()
+        problem = '' if self.node.tables[side].has_late else _TOO_LATE
+        if self.context.is_retried:  # a dead letter must not vanish
+            problem = _RETRIED_TOO_LATE
+        holds_watermark = side in self._finished_sides or side in self._scheduled_sides
+        return LateRule(holds_watermark, self.closing_bounds(side), problem)
+
+    def _catch_up(self) -> None:
+        """At the end of a scheduled run, the watermarks move to the newest rows."""
+        if self.context.is_caught_up and self.state.binding.plan is not None:
+            for side in self._scheduled_sides:
+                self.state.view.catch_up(self._spec(side).name)
 
     def keeps_late(self, side: int) -> bool:
         return self._spec(side).keeps_late
@@ -101,12 +137,13 @@ class ViewFeeder(TypedTables):
         self._absorbed_bytes += sum(map(len, blocks))
         may_reorder = not self.context.graph.user_steps()  # a function's own state is recovered by a replay
         horizon = self._horizon
-        if self._spec(side).late is not None:  # the view keeps this watermark
+        has_own_watermark = self._spec(side).late is not None and side not in self._finished_sides
+        if has_own_watermark:
             horizon = SplitCheck(self._wrong_clocks(side), table.name)
 
         def absorb(check: TypeCheck) -> Absorbed:
             spelled = [self.spelled(side, block, check.table) for block in blocks]
-            self.state.view.rejects_late = self.context.is_retried
+            self.state.view.late_rule = self._late_rule(side)
             spellings = self._spellings_of(side, layout)
             check.filled = spellings.filled_paths(blocks) if spellings else ()
             try:
@@ -141,19 +178,12 @@ class ViewFeeder(TypedTables):
                 f'{table.name} has a truncate event, which has no order among the changes in its other partitions; '
                 'add start=TIME to the URL, with the time of the truncation, and run the job with --restart'
             )
-        if absorbed.late and self.context.is_retried:
-            warn(
-                f'late retry {table.name}',
-                f'the watermark has passed retried rows of {table.name}, so only late() gets them; '
-                'to count them in the other results, read the input again, as `rainstorm help edit-queries` describes',
-            )
+        if has_own_watermark and not self.keeps_late(side):
+            self._wrong_clocks(side).refuse_strays(is_sql=True)
         if self._split is not None:
             self._split.dropped += absorbed.late
         elif absorbed.late:
-            self._wrong_clocks(side).refuse_strays(is_sql=True)
             self.context.late[self.node] += absorbed.late
-            if absorbed.first_late and table.clock and not table.has_late_reader:
-                warn_of_late(table.clock.label, *absorbed.first_late, table.clock)
         return [(index, RowError(message)) for index, message in absorbed.rejected]
 
     def _spellings_of(self, side: int, layout: Format) -> KeySpellings | None:

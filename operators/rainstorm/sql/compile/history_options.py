@@ -7,7 +7,7 @@ from typing import Any
 
 from ..duckdb.syntax import Tree, arguments, constant_of, function_name
 
-_USAGE = "write history := 'archive/', key := 'event_id', or history := true if the source is the archive"
+_USAGE = "write history := 'archive/', key := 'event_id', or key := [] if the two have no row in common"
 
 
 def history_options(given: Mapping[str, Tree]) -> dict[str, Any]:
@@ -21,8 +21,8 @@ def history_options(given: Mapping[str, Tree]) -> dict[str, Any]:
         return {'history': history}
     if not isinstance(history, str):
         raise ValueError(f'key of timed() applies only to a history beside the source; {_USAGE}')
-    columns = arguments(given['key']) if function_name(given['key']) == 'list_value' else []
-    return {'history': history, 'history_key': tuple(map(_column_name, columns or [given['key']]))}
+    columns = arguments(given['key']) if function_name(given['key']) == 'list_value' else [given['key']]
+    return {'history': history, 'history_key': tuple(map(_column_name, columns))}
 
 
 def _column_name(node: Tree) -> str:

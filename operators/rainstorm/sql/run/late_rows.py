@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from ..._dataclass import dataclass
+from ..compile.event_time import WATERMARK
 from ..compile.sources import microseconds_of
 from ..duckdb.database import Database
 from ..duckdb.text import bind, commas, variable
@@ -19,6 +20,8 @@ from ..plan import Input
 from .batch import SNAPSHOT_NUMBERS, Batch
 
 TIME_MAX = 1 << 62  # microseconds
+# As the lateness of a split, it lets the rows come in any order.
+ANY_ORDER = TIME_MAX
 # A query for the numbers of the rows that `find_late` has found.
 LATE_NUMBERS = 'FROM late'
 
@@ -66,14 +69,36 @@ class Split:
     dropped: int = 0  # for the caller to count
     has_times: bool = False  # a row has had a time
     counted: int | None = None  # `newest` at the last row that was absorbed and belongs to no snapshot
-    # The time of the first late row, and the newest time before it.
-    first_late: tuple[int, int] | None = None
     ceiling: int = 1 << 63  # the other splits keep the watermark of a changing table at or below it
 
     @staticmethod
     def of_late_rows() -> Split:
         """A split in which every row is late."""
         return Split(0, (1 << 63) - 1)
+
+
+@dataclass(frozen=True)
+class LateRule:
+    """What becomes of the rows that are behind a watermark. By default they are counted and left out.
+
+    Attributes:
+        holds_watermark: The rows neither move the table's own watermark, nor make each other late.
+        bounds: A row counts unless the watermark has passed it in one of these (`compile/closing_bounds.py`).
+        problem: If set, a late row is rejected with it, unless the query reads it with late().
+    """
+
+    holds_watermark: bool = False
+    bounds: Sequence[str] | None = None
+    problem: str = ''
+
+
+def is_closed(bounds: Sequence[str]) -> str:
+    """SQL for whether the `watermark` has closed anything that a row with this `time` belongs to."""
+    tests = []
+    for bound in bounds:
+        own, current = (bound.replace(WATERMARK, f'({name}::BIGINT)') for name in ('time', 'watermark'))
+        tests.append(f'NOT coalesce(try(({own}) >= ({current})), false)')
+    return ' OR '.join(tests) or 'false'
 
 
 def counted_times(times: str, split: Split, has_snapshot: bool) -> str:
@@ -123,7 +148,13 @@ def report_strays(database: Database, times: Times, clocks: Strays, split: Split
 
 
 def find_late(
-    database: Database, batch: Batch, spec: Input, known: Times, watermark: int | None, split: Split | None
+    database: Database,
+    batch: Batch,
+    spec: Input,
+    known: Times,
+    watermark: int | None,
+    split: Split | None,
+    bounds: Sequence[str] | None,
 ) -> tuple[int, int | None]:
     """Returns the number of late rows and the highest time, and updates `split`. `LATE_NUMBERS` selects the rows."""
     times = known.query
@@ -132,43 +163,35 @@ def find_late(
     if lowest is None or highest is None:
         return 0, None
 
-    conditions = _late_conditions(lowest, highest, watermark, split, batch.has_snapshot)
-    earlier = None
+    limits = _limits(lowest, highest, watermark, split, batch.has_snapshot)
     if split is not None:
         if batch.has_snapshot:
             times = counted_times(times, split, has_snapshot=True)
-        earlier = split.newest
-        split.newest = _latest(highest, earlier)
+        split.newest = _latest(highest, split.newest)
         split.has_times = True
         split.counted = database.value(f'SELECT max(newest) FROM ({times})') if batch.has_snapshot else split.newest
-    if not conditions or spec.keeps_late:
+    if not limits or spec.keeps_late:
         return 0, highest
 
-    late = f'SELECT n FROM (SELECT n, {" OR ".join(conditions)} AS is_late FROM ({times})) WHERE is_late'
-    count = database.run(f'CREATE OR REPLACE TEMP TABLE late AS {late}')
-    if count and split is not None:
-        first = '(SELECT min(n) FROM late)'
-        ((time, newest),) = database.rows(f'SELECT arg_max(time, n), max(time) FROM ({times}) WHERE n <= {first}')
-        split.first_late = time, _latest(newest, earlier)
-    return count, highest
+    rows = f'SELECT n, time, greatest({commas(limits)}) AS watermark FROM ({times})'
+    is_late = 'time < watermark' if bounds is None else f'time < watermark AND ({is_closed(bounds)})'
+    return database.run(f'CREATE OR REPLACE TEMP TABLE late AS SELECT n FROM ({rows}) WHERE {is_late}'), highest
 
 
-def _late_conditions(
-    lowest: int, highest: int, watermark: int | None, split: Split | None, has_snapshot: bool
-) -> list[str]:
-    """SQL conditions for a late row. Any that the batch's `lowest` and `highest` time rule out are omitted."""
-    conditions = []
-    limits = [] if watermark is None else [watermark]
+def _limits(lowest: int, highest: int, watermark: int | None, split: Split | None, has_snapshot: bool) -> list[str]:
+    """SQL for the times below which a row is late, without those that the `lowest` and `highest` time rule out."""
+    limits = []
+    constants = [] if watermark is None else [watermark]
     if split is not None and has_snapshot:
-        conditions.append(f'time < max(newest) OVER (ORDER BY n) - {split.late}')
+        limits.append(f'max(newest) OVER (ORDER BY n) - {split.late}')
     elif split is not None:
         if split.newest is not None:
-            limits.append(split.newest - split.late)
+            constants.append(split.newest - split.late)
         if lowest < highest - split.late:
-            conditions.append(f'time < max(time) OVER (ORDER BY n ROWS UNBOUNDED PRECEDING) - {split.late}')
-    if limits and lowest < max(limits):
-        conditions.append(f'time < {max(limits)}')
-    return conditions
+            limits.append(f'max(time) OVER (ORDER BY n ROWS UNBOUNDED PRECEDING) - {split.late}')
+    if constants and lowest < max(constants):
+        limits.append(str(max(constants)))
+    return limits
 
 
 def _latest(time: int, other: int | None) -> int:

@@ -13,7 +13,7 @@ from ..._dataclass import dataclass, replace
 from ..compile.sources import truncation
 from ..duckdb.database import Database
 from ..duckdb.libc import contains
-from ..duckdb.text import bind
+from ..duckdb.text import bind, commas
 from ..infer.check import FixedTypes, TypeCheck
 from ..plan import CLOCK, RESULT, TIME, Plan, deferred_store
 from ..read.input_formats import Blocks, Changes, CopyText, Format, threads_for
@@ -26,12 +26,21 @@ from .failures import reported
 from .few_rows import FewRows
 from .history import rises_query, truncations_query
 from .intake import Intake
-from .late_rows import LATE_NUMBERS, Horizon, Split, Times, find_late, report_strays, without_outliers
+from .late_rows import (
+    ANY_ORDER,
+    LATE_NUMBERS,
+    Horizon,
+    LateRule,
+    Split,
+    Times,
+    find_late,
+    is_closed,
+    report_strays,
+    without_outliers,
+)
 from .state import State
 from .timings import Timings
 from .unchanged import fill_unchanged
-
-_TOO_LATE = 'the row cannot be retried, because the watermark has passed its event time'
 
 
 @dataclass(frozen=True)
@@ -45,7 +54,6 @@ class Absorbed:
         is_truncating: It has emptied the table.
         respelled: The columns with a value such as +7, whose text cannot be restored from the state.
         deferred: Set if the next flush may reject further rows; see `take_admitted`.
-        first_late: As in `Split`.
     """
 
     late: int
@@ -54,7 +62,6 @@ class Absorbed:
     is_truncating: bool = False
     respelled: Sequence[str] = ()
     deferred: DeferredBatch | None = None
-    first_late: tuple[int, int] | None = None
 
 
 class ViewInput:
@@ -67,7 +74,7 @@ class ViewInput:
         # By the name of a timed table, the number of the input for its late rows.
         self._late_inputs = {spec.late_of: index for index, spec in enumerate(plan.inputs) if spec.late_of}
         self._admitted = Admitted([], [])
-        self.rejects_late = False  # for dead letters that are retried, which must not vanish
+        self.late_rule = LateRule()  # for the next batch
         self._threads = 1  # for the largest batch since the last flush
         self._intakes = [Intake(database, state, spec, index) for index, spec in enumerate(plan.inputs)]
         self._few_rows = [FewRows(database, state, plan, index) for index in range(len(plan.inputs))]
@@ -130,13 +137,12 @@ class ViewInput:
                 batch.store_changes()
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
             if spec.is_timed and spec.late is not None and is_ordered:
-                split = Split(spec.late, progress.highest)
+                split = Split(ANY_ORDER if self.late_rule.holds_watermark else spec.late, progress.highest)
             late, highest, deferred = self._insert_batch(index, batch, split, horizon, is_ordered)
             self._state.compact()
         rejected = batch.rejected()
         intake.had_problems = bool(rejected)
-        first_late = split.first_late if split else None
-        return Absorbed(late, rejected, highest, batch.is_truncating, batch.respelled, deferred, first_late)
+        return Absorbed(late, rejected, highest, batch.is_truncating, batch.respelled, deferred)
 
     def _defers(self, index: int) -> bool:
         """Whether the rows of a table wait for the next flush. None may overtake those of an earlier plan."""
@@ -227,8 +233,22 @@ class ViewInput:
             counted = split.counted
         elif spec.other_changes:  # unordered rows are one transaction, which no flush interrupts
             counted = progress.highest
-        if counted is not None:
+        if counted is not None and not self.late_rule.holds_watermark:
             self.advance(spec.name, counted - spec.late)
+
+    def catch_up(self, table: str) -> None:
+        """Moves the table's own watermark, which `LateRule.holds_watermark` has held, to its newest row."""
+        index = self._indexes[table]
+        highest = self._state.progress.tables[index].highest
+        if highest is not None and self._plan.inputs[index].late is not None:
+            self.advance(table, highest)
+
+    def closed_times(self, bounds: Sequence[str], times: Sequence[int], watermarks: Sequence[int]) -> list[int]:
+        """The indexes of the times that are late at their watermarks, as for `LateRule.bounds`."""
+        columns = {'n': range(len(times)), 'time': times, 'watermark': watermarks}
+        rows = commas(f'unnest({list(values)}::BIGINT[]) AS {name}' for name, values in columns.items())
+        with reported():
+            return [n for (n,) in self._database.rows(f'SELECT n FROM (SELECT {rows}) WHERE {is_closed(bounds)}')]
 
     def _judge_times(
         self, index: int, batch: Batch, query: str, split: Split | None, horizon: Horizon | None, is_ordered: bool
@@ -246,11 +266,11 @@ class ViewInput:
             self._insert(spec.rises, rises_query(times.query, progress, split, batch.has_snapshot))
         # No row of a database's snapshot is late, even if the table takes only inserts.
         rule = replace(spec, keeps_late=True) if spec.other_changes and not is_ordered else spec
-        late, highest = find_late(self._database, batch, rule, times, progress.watermark, split)
+        late, highest = find_late(self._database, batch, rule, times, progress.watermark, split, self.late_rule.bounds)
         if late and spec.name in self._late_inputs:
             self._absorb_late(self._late_inputs[spec.name], batch.copy_of(LATE_NUMBERS))
-        elif late and self.rejects_late:
-            batch.reject({n: _TOO_LATE for (n,) in self._database.rows(LATE_NUMBERS)})
+        elif late and self.late_rule.problem:
+            batch.reject({n: self.late_rule.problem for (n,) in self._database.rows(LATE_NUMBERS)})
             return 0, highest
         if late:
             batch.remove(LATE_NUMBERS)
