@@ -21,13 +21,13 @@ LONGEST_NAME = 1024
 
 
 class Row(tuple):  # type: ignore[type-arg]
-    """A CSV row: read `row.price`, `row['Order ID']` or `row[3]`. Fields are strings, or None in a short row."""
+    """A CSV row: read `row.price`, `row['Order ID']` or `row[3]`. Fields are strings, or None in a padded row."""
 
     __slots__ = ()
     _names: tuple[str, ...] = ()
     _places: dict[str, int] = {}
     _lowered: dict[str, int] = {}  # the places by the names in lower case, where those are unique
-    _surplus = 0  # fields beyond those of the header
+    _surplus = 0  # fields beyond those of the header; negative in a short row
 
     if TYPE_CHECKING:
         def __getattr__(self, name: str) -> Any: ...
@@ -98,10 +98,10 @@ def is_attribute(name: str) -> bool:
     return name.isidentifier() and name[0] != '_' and name != 'keys' and not iskeyword(name)
 
 
-def fit(fields: list[str], names: tuple[str, ...]) -> Row | None:
+def fit(fields: list[str], names: tuple[str, ...], pads: bool = False) -> Row | None:
     """The row of a record that may be too short or too long; None for a blank row, which has no fields.
 
-    What is missing becomes None. A field behind the last column is called by its place, unless it is
+    What is missing becomes None, and marks the row unless `pads`. A field behind the last column is called by its place, unless it is
     empty, as behind a delimiter at the end of each line.
     """
     if not fields:
@@ -112,7 +112,12 @@ def fit(fields: list[str], names: tuple[str, ...]) -> Row | None:
             fields.pop()
         extra = tuple(map(extra_name, range(len(names), len(fields)), repeat(names)))
         return surplus_row(names + extra, fields, len(extra))
-    return row_of(names, fields if missing <= 0 else [*fields, *repeat(None, missing)])
+    return surplus_row(names, [*fields, *repeat(None, missing)], 0 if pads else -missing)
+
+
+def short_row_problem(row: Row, option: str) -> str:
+    return (f'the row lacks {-row._surplus} of the fields of its file; '
+            f'if only its last fields are left out, read the file with csv(..., {option})')
 
 
 def extra_name(place: int, names: tuple[str, ...]) -> str:

@@ -71,10 +71,12 @@ class Dialect:
         self.declared_texts: Sequence[str] = ()
         self.footer = footer
         self.keeps_empty_strings = False  # a query has `allow_quoted_nulls := false`
+        self.pads_rows = False  # `null_padding`: a short row gets None instead of failing
         self.is_only_queried = False  # no Python step or sink gets its rows
         self.quote, self.comment = quote, comment or None
         self.needed: dict[str, str] = {}  # columns, and which step cannot do without
         self.found: tuple[str, ...] = ()  # names in the first file that has any, for parts without a header
+        self.headers: dict[tuple[str, ...], str] = {}  # each different one so far, with its first file
         self.layout: dict[str, Any] = {}  # the delimiter, names and decimals of the first file
 
     @property
@@ -97,6 +99,8 @@ class Dialect:
         dialect.parsed_columns = self.parsed_columns
         dialect.declared_texts = self.declared_texts
         dialect.needed = self.needed
+        dialect.pads_rows = self.pads_rows
+        dialect.headers = self.headers
         dialect.keeps_empty_strings = self.keeps_empty_strings
         dialect.is_only_queried = self.is_only_queried
         dialect.refuses_mixed_decimals = self.refuses_mixed_decimals
@@ -207,7 +211,7 @@ class TableReader:
         blanks: frozenset[int] = frozenset()
         if not is_usual:
             blanks = frozenset(place for place, row in enumerate(rows) if not row)
-            made = partial(fitted, names=self.names)
+            made = partial(fitted, names=self.names, pads=self.dialect.pads_rows)
         line_of: Callable[[int], int] = first.__add__
         if not is_plain:
             line_of = partial(quoted_line, text, self.delimiter, first, [])
@@ -351,6 +355,7 @@ class TableReader:
         for note in notes:
             sys.stderr.write(visible(f'{self.source}: {note}\n'))
         self.name_columns(names)
+        dialect.headers.setdefault(names, self.source)
         self.decimals = self.comma_places(rest)
         self.texts = [place for place, name in enumerate(names) if name.lower() in dialect.declared_texts]
         dialect.layout = dialect.layout or {'delimiter': self.delimiter, 'names': self.names, 'decimals': self.decimals}
@@ -418,8 +423,8 @@ def headers_of(header: list[str]) -> tuple[list[str], list[str]]:
     return header, ['\ufeff' + header[0], *header[1:]]
 
 
-def fitted(rows: Iterator[list[str]], names: tuple[str, ...]) -> Iterator[Any]:
-    return filter(None, map(fit, rows, repeat(names)))
+def fitted(rows: Iterator[list[str]], names: tuple[str, ...], pads: bool) -> Iterator[Any]:
+    return filter(None, map(fit, rows, repeat(names), repeat(pads)))
 
 
 def quoted_line(text: str, delimiter: str, first: int, starts: list[int], index: int) -> int:

@@ -210,6 +210,7 @@ export type { TableFindings } from './sql/table-findings.ts';
 export { hasUnknownNumbers, numbersOf, unconvertedWarning } from './sql/unknown-numbers.ts';
 export { decompressedText } from './text/decompressed-text.ts';
 export { encodingSample, firstLines } from './text/encoding-sample.ts';
+export { type FileHeader, headerOf, missingColumn } from './text/file-columns.ts';
 export {
   asParquet,
   checkText,
@@ -221,6 +222,7 @@ export { blankLocalRange, readLocalRange } from './text/local-ranges.ts';
 export { SourceText, type TextExtent } from './text/source-text.ts';
 export { extentOf } from './text/text-extent.ts';
 export { hasCrc, type TextPosition } from './text/text-identity.ts';
+export { TotalsCheck } from './text/totals-check.ts';
 export { hasUnclosedArray } from './text/unclosed-array.ts';
 export { mapLeaves, unambiguous } from './types/forms.ts';
 export { type Field, membersOf, type Row } from './types/row.ts';

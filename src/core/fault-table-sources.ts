@@ -112,6 +112,21 @@ export const sourceFaults = {
     exit: 2,
     says: 'cannot determine whether the row above the header of {source} ({line}) is a title or a record; if it is a title, remove it; if it is a record, {remedy}',
   },
+  SOURCE_TOTALS_UNCLEAR: {
+    domain: 'user',
+    exit: 2,
+    says: "the last row of {source} begins with '{label}', so it may be a row of totals; skip it with `footer` set to 1, as in csv(..., footer=1), or read it as a record with 0",
+  },
+  SOURCE_COLUMN_MISSING: {
+    domain: 'user',
+    exit: 2,
+    says: "{source} has no column {column}, unlike other files of its source (its columns are {names}); correct the file, or read null there with source(..., optional := ['{column}'])",
+  },
+  SOURCE_COLUMN_NEW: {
+    domain: 'user',
+    exit: 1,
+    says: 'the results would lack {columns} of {source}, which the files of its source did not have when the job started; declare a type with --types, list the columns in the query, or start over with --restart',
+  },
   SOURCE_DECIMALS_UNCLEAR: {
     domain: 'user',
     exit: 1,

@@ -391,6 +391,7 @@ export {
 export {
   type DecimalColumns,
   decimalColumnsOf,
+  fileColumnsOf,
   projectionOf,
   sourceTableOf,
 } from './query-projection.ts';

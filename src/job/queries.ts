@@ -66,6 +66,15 @@ const sourceTable = z.strictObject({
   schemaId: z.int().optional(),
 });
 
+const fileColumns = z.strictObject({
+  /** The columns that the user allows a file to lack. `*` stands for all. */
+  optional: texts.optional(),
+  /** The Parquet columns that the first file lacks. */
+  later: texts.optional(),
+  /** A new Parquet column or member would not show in the results. */
+  ignoresNew: z.literal(true).optional(),
+});
+
 /** One query in the compiler's `compiled` frame. */
 const queryExchanges = z.strictObject({
   /** Equal if the same plan has each row in the same task. */
@@ -108,6 +117,8 @@ export const compiledQuery = z.strictObject({
   callsFunctions: z.literal(true).optional(),
   /** By the name of each source whose rows only this query reads, the columns that it needs. */
   projections: z.record(z.string(), texts),
+  /** For those of them that may have several files, how the columns of a file may differ. */
+  fileColumns: z.record(z.string(), fileColumns).optional(),
   /** It loads a CSV file that quotes every field, so it needs to know its sinks' `NOT NULL` columns. Never stored. */
   hasQuotedNulls: z.literal(true).optional(),
   /** It may infer types from JSON, so it needs to know its sinks' numeric columns. Never stored. */
@@ -186,6 +197,7 @@ export const storedQuery = compiledQuery.omit({ viewPaths: true }).extend({
 });
 
 export type CompiledQuery = z.output<typeof compiledQuery>;
+export type FileColumns = z.output<typeof fileColumns>;
 export type SourceTable = z.output<typeof sourceTable>;
 export type QueryResults = z.output<typeof queryResults>;
 export type StoredQuery = z.output<typeof storedQuery>;

@@ -1,6 +1,6 @@
 /**
  * The last lines of a CSV file, such as a spreadsheet's row of totals. `footer` drops them, and
- * without it, a row of totals gets a warning. `formats/footer.py` does the same without the engine.
+ * without it, a row of totals is refused. `formats/footer.py` does the same without the engine.
  */
 
 /** Blank lines, and those that have only delimiters, do not count. */

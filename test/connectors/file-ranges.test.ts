@@ -96,7 +96,6 @@ const CASES: Readonly<Record<string, Case>> = {
     ranged: 0.9,
   },
   'a repeated header': { files: { in: table(TEXT).repeat(2) }, ranged: 0.9 },
-  'a row of totals': { files: { in: table(`${TEXT}Total,9\n`) }, ranged: 0.9, message: /'Total'/ },
   'an open quote': {
     files: { in: table(`${TEXT.repeat(12)}1,"open\n${TEXT}`) },
     ranged: 0.9,
@@ -157,6 +156,15 @@ for (const [title, { files, settings = 'format: csv', own, ranged, message }] of
     }
   });
 }
+
+test.serial('a row of totals fails the source before it is sent, also in a range', async (t) => {
+  const task = await accept({ in: table(`${TEXT}Total,9\n`) }, 'format: csv');
+  for (const route of [{ most: SMALL.most }, SMALL]) {
+    const { outcome } = await new RangedSource(task, route).read();
+    t.regex(outcome.error ?? '', /begins with 'Total'/);
+    t.notRegex(JSON.stringify(outcome.records), /Total/);
+  }
+});
 
 test.serial('the comparison notices a range that begins inside quotes', async (t) => {
   const task = await accept({ in: QUOTED_BREAKS }, 'format: csv');

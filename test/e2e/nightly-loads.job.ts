@@ -229,7 +229,7 @@ test.serial('--require-columns checks the new files before it writes', async (t)
   t.is(code, 2, stderr);
   t.regex(stderr, /in\/3\.csv has no column amount/);
   t.deepEqual(days(place), ['mon']);
-  await place.done(t, NIGHTLY);
+  place.write('in/3.csv', 'day,amount\nwed,3\n');
   place.write('in/empty.csv', '');
   await place.done(t, checked);
 });

@@ -13,7 +13,7 @@ test.serial('the files of a CSV folder are united by name, with typed partitions
     '{"amount":10.0,"note":null,"coupon":null,"day":"2026-02-01","filename":"sales/day=2026-01-31/a.csv"}',
     '{"amount":10.5,"note":4,"coupon":"X","day":"2026-02-02","filename":"sales/day=2026-02-01/a.csv"}',
   ]);
-  t.regex(stderr, /warning: sales\/day=2026-01-31\/a\.csv has no column coupon/);
+  t.notRegex(stderr, /warning/);
 });
 
 test.serial('filename = true adds the column to the star of only that source', async (t) => {
@@ -55,7 +55,6 @@ test.serial('a query can name a field that only late rows have', async (t) => {
   const single = "SELECT filename FROM 'logs/a.jsonl'";
   const { stdout, stderr } = await place.run(['sql', `FROM (${late}), (${other}), (${single})`]);
   t.is(stdout, '{"c":5,"f":2.5,"name":"own","m":3,"filename":"logs/a.jsonl"}\n', stderr);
-  t.regex(stderr, /warning: logs\/a\.jsonl has no column m/);
 });
 
 test.serial('a Parquet folder has the columns and exact values of all its files', async (t) => {
@@ -68,7 +67,7 @@ test.serial('a Parquet folder has the columns and exact values of all its files'
     COPY (SELECT 0.5::DOUBLE AS id, 'two'::BLOB AS name) TO 'ids/b.parquet'`;
   place.write('ids/_SUCCESS', '');
   await place.done(t, ['sql', copies]);
-  const reads = `COPY (SELECT *, typeof(seen) AS kind FROM 'orders') TO 'orders.jsonl';
+  const reads = `COPY (SELECT *, typeof(seen) AS kind FROM source('orders', optional := 'seen')) TO 'orders.jsonl';
     COPY (SELECT id, decode(name) AS name FROM 'ids') TO 'ids.jsonl'`;
   await place.done(t, ['sql', reads]);
   t.deepEqual(place.lines('orders.jsonl'), [
@@ -147,13 +146,36 @@ test.serial('a partition that is only copied keeps its text, with a warning', as
   t.is((await place.run(['sql', midnight])).stdout, '{"n":1}\n');
 });
 
-test.serial('a Parquet file without rows causes no warning about its columns', async (t) => {
+test.serial('a Parquet file with rows must not lack a column of an earlier one', async (t) => {
   const place = new Place(t);
   place.write('in.csv', 'a,b\n1,2\n');
   const copies = `COPY (FROM 'in.csv') TO 'full.parquet';
-    COPY (SELECT a FROM 'in.csv') TO 'narrow.parquet';
-    COPY (SELECT a FROM 'in.csv' WHERE a = 0) TO 'none.parquet'`;
+    COPY (SELECT a FROM 'in.csv' WHERE a = 0) TO 'later.parquet';
+    COPY (SELECT a FROM 'in.csv') TO 'narrow.parquet'`;
   await place.done(t, ['sql', copies]);
-  const { stderr } = await place.run(['sql', "FROM '*.parquet'"]);
-  t.deepEqual(stderr.match(/\S+(?= has no column b)/g), ['narrow.parquet']);
+  const refused = await place.run(['sql', "FROM '*.parquet'"]);
+  t.like(refused, { code: 2, stdout: '' });
+  t.regex(refused.stderr, /narrow\.parquet has no column b/);
+  const { stdout, stderr } = await place.run(['sql', "FROM source('*.parquet', optional := 'b')"]);
+  t.is(stdout, '{"a":1,"b":2}\n{"a":1,"b":null}\n', stderr);
 });
+
+test.serial(
+  'a followed folder fails at a file that lacks a column, until that is optional',
+  async (t) => {
+    const place = new Place(t);
+    const run = ['run', 'copy.sql', '--follow', '-o', 'out.jsonl'];
+    place.write('in/1.csv', 'id,n\n1,5\n');
+    place.write('copy.sql', "SELECT id, n FROM 'in'");
+    const running = place.start(run);
+    await place.untilLines(1, 'out.jsonl');
+    place.write('in/2.csv', 'id,m\n2,7\n');
+    t.regex((await running.ended).stderr, /2\.csv has no column n/);
+    place.write('copy.sql', "SELECT id, n FROM source('in', optional := 'n')");
+    const resumed = place.start(run);
+    await place.untilLines(2, 'out.jsonl');
+    await place.done(t, ['stop', 'copy']);
+    await resumed.ended;
+    t.deepEqual(place.lines('out.jsonl'), ['{"id":1,"n":5}', '{"id":2,"n":null}']);
+  },
+);

@@ -27,11 +27,10 @@ test.serial('a query converts the text that it casts, and warns of doubtful valu
   const place = new Place(t);
   const late = `${ADDRESS};1.234;\nTotal;1.234;${ADDRESS}\n`;
   place.write('in.csv', `host;load;peer\n${'web;off;\n'.repeat(2100)}${late}`);
-  const query = `SELECT host, try_cast(load AS INT) AS n, peer FROM csv('in.csv', decimal := ',') WHERE n > 0`;
+  const query = `SELECT host, try_cast(load AS INT) AS n, peer FROM csv('in.csv', decimal := ',', footer := 0) WHERE n > 0`;
   const { stdout, stderr } = await place.run(['sql', query, '--format', 'csv']);
   t.is(stdout, `host,n,peer\n${ADDRESS},1234,\nTotal,1234,192168178101\n`, stderr);
   t.regex(oneLine(stderr), /'192.168.178.101' in peer is converted.*decimal=\[/);
-  t.regex(oneLine(stderr), /last row of .*in.csv begins with 'Total'.*footer=1/);
 });
 
 test.serial('declared text keeps every character in each file, unless it is cast', async (t) => {
@@ -76,4 +75,13 @@ test.serial('a job file keeps its text, and skips a footer', async (t) => {
   const { stderr } = await place.run(place.job({ sources, stages: [same], sink }));
   t.is(place.lines().at(-1), '{"host":"1.200","load":"0.5"}', stderr);
   t.regex(stderr, /'1.200' in host is not converted/);
+});
+
+test.serial('a row of totals is refused before the files in front of it are read', async (t) => {
+  const place = new Place(t);
+  place.write('in/a.csv', 'shop,n\nUlm,1\n');
+  place.write('in/b.csv', `shop,n\n${'Bonn,1\n'.repeat(50_000)}Total,50000\n`);
+  const refused = await place.run(['sql', "FROM 'in'"]);
+  t.like(refused, { code: 2, stdout: '' });
+  t.regex(oneLine(refused.stderr), /last row of .*b.csv begins with 'Total'.*footer=1/);
 });

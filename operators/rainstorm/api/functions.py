@@ -77,6 +77,7 @@ def csv(
     header: bool | Sequence[str] | None = None,
     skip: int = 0,
     footer: int | None = None,
+    null_padding: bool = False,
     decimal: str | Sequence[str] | None = None,
     encoding: str | None = None,
     typed: bool = False,
@@ -92,6 +93,7 @@ def csv(
             or a list of names. By default, the first row is the header unless it looks like the rows below it.
         skip: The number of lines to skip before the header. By default, a title above it is detected and skipped.
         footer: The number of lines to skip at the end of each file, such as a row of totals.
+        null_padding: Give None for the last fields of a row that is too short. By default, it is a dead letter.
         decimal: `','` rewrites 1.234,56 to 1234.56 and 1.234 to 1234; a list of columns does so only in those.
             `'.'` leaves numbers unchanged, even if a job file says `format: csv`.
         typed, columns: For Parquet; see `jsonl`.
@@ -110,6 +112,7 @@ def csv(
         raise TypeError(f"delimiter= must be a string such as ';', not {delimiter!r}")
     dialect = Dialect(delimiter, header, decimal, footer=footer)
     dialect.refuses_mixed_decimals = True
+    dialect.pads_rows = null_padding
     form = Format('csv', encoding, skip, dialect, *_field_options(typed, columns))
     return _stream(Source(form, path, follow, name))
 

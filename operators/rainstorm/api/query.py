@@ -269,6 +269,8 @@ def _apply_written_options(table: TableInput, reference: Reference, outline: Out
     apply_csv_options(table, reference.csv or {})
     table.expects_parquet = reference.is_parquet
     table.shows_filename = reference.shows_filename
+    optional = source_options.get('optional', '*' if reference.unites_columns else ())
+    table.optional = (optional,) if isinstance(optional, str) else tuple(optional)
     table.is_looked_up = table.name in outline.looked_up
     table.takes_inserts = source_options.get('inserts', False)
     table.migration = source_options.get('migration')

@@ -49,6 +49,8 @@ def written_options(origin: Node) -> dict[str, Any]:
         is_default = value in (None, 'auto') or (name == 'skip' and value == 0)
         if name in CSV_OPTIONS and not is_default:
             options[name] = list(value) if isinstance(value, tuple) else value
+    if origin.form.dialect is not None and origin.form.dialect.pads_rows:
+        options['null_padding'] = True
     return options
 
 

@@ -34,10 +34,11 @@ def spelling_of(options: Mapping[str, Any]) -> Spelling:
 def csv_format(encoding: str | None = None, skip: int = 0, allow_quoted_nulls: bool = True, **options: Any) -> Format:
     if encoding == 'bytes' and options.keys() & {'quote', 'comment'}:
         raise GraphError("csv(): quote and comment need decoded text; remove encoding := 'bytes'")
-    given = {name: value for name, value in options.items() if name not in ('thousands', 'dateformat')}
+    given = {name: value for name, value in options.items() if name not in ('thousands', 'dateformat', 'null_padding')}
     try:
         dialect = Dialect(**{'decimal': 'auto', **given})
         dialect.keeps_empty_strings = not allow_quoted_nulls
+        dialect.pads_rows = options.get('null_padding', False)
         return Format('csv', encoding, skip, dialect)
     except ValueError as error:
         raise GraphError(f'csv(): {error}') from None

@@ -1,9 +1,9 @@
-"""Drops the last lines of a CSV file, or warns of a row of totals there. The rules are in `src/records/footer.ts`."""
+"""Drops the last lines of a CSV file, or refuses a row of totals there. The rules are in `src/records/footer.ts`."""
 
 from __future__ import annotations
 
+from .._encoding import Unreadable
 from .._patterns import lazy_pattern
-from .._warnings import warn
 
 _FILLER = ' \t\r\n,;|'
 _TOTALS = lazy_pattern(
@@ -21,19 +21,22 @@ class Footer:
 
     def before(self, text: str, is_last: bool) -> str:
         """Takes the next whole lines, and returns those that cannot belong to the footer."""
-        if self._lines is None:
-            self._check_totals(text, is_last)
-            return text
         text = self._last + text
-        start = _start_of_last(text, self._lines)
+        start = _start_of_last(text, 1 if self._lines is None else self._lines)
+        if self._lines is None and not self._is_held(text[start:], is_last):
+            start = len(text)
         self._last = text[start:]
         return text[:start]
 
-    def _check_totals(self, text: str, is_last: bool) -> None:
-        self._last = text[_start_of_last(text, 1) :].strip(_FILLER) or self._last
-        if is_last and (found := _TOTALS.match(self._last)):
-            problem = f'the last row of {self._source} begins with {found[1]!r}, but counts as a record'
-            warn('totals', f'{problem}; skip it with csv(..., footer=1), or keep it with footer=0')
+    def _is_held(self, line: str, is_last: bool) -> bool:
+        """A row of totals waits for another row. Raises Unreadable if none follows."""
+        found = _TOTALS.match(line)
+        if found and is_last:
+            raise Unreadable(
+                f'the last row of {self._source} begins with {found[1]!r}, so it may be a row of totals; '
+                'skip it with csv(..., footer=1), or read it as a record with footer=0'
+            )
+        return bool(found)
 
 
 def _start_of_last(text: str, count: int) -> int:

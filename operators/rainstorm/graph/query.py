@@ -18,6 +18,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from .._table import Dialect
     from ..runtime.query.result_form import ResultReaders
     from ..sql.api import Place, PythonFunction, Reference, Spelling
     from .followed_views import Expansion
@@ -65,6 +66,7 @@ class TableInput:
         self.has_late_reader = False  # the query reads late() of it
         self.spelling: Spelling = {}
         self.declares_quote = False
+        self.optional: tuple[str, ...] = ()  # the columns that a file may lack; '*' stands for all
         self.allows_quoted_nulls: bool | None = None  # as in csv(); None if the query does not say
         self.is_looked_up = False  # the query reads it within lookup()
         self.expects_parquet = False  # it is read with read_parquet()
@@ -78,6 +80,11 @@ class TableInput:
         self.listed_format: str | None = None
         self.listed_columns: dict[str, str] = {}
         self.quotes_all: bool | None = None  # whether its CSV files quote every field; None if a sample decides
+
+    @property
+    def dialect(self) -> Dialect | None:
+        """None unless its source is CSV."""
+        return self.origin.form.dialect if isinstance(self.origin, Source) else None
 
     @property
     def has_own_clock(self) -> bool:

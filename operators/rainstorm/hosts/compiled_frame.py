@@ -21,6 +21,7 @@ from ..sql.api import (
     outline_of,
 )
 from .clock_checks import has_moving_clock
+from .folders import file_columns
 from .lookup_tables import lookups_of
 from .query_edits import with_earlier_columns
 from .source_tables import source_tables
@@ -75,6 +76,7 @@ def _described(graph: Graph, node: Query, stored: Binding, digest: str, head: He
         'partitioning': _partitioning(graph, node, binding),
     }
     optional = {
+        'fileColumns': _file_columns(graph, node, binding, head),
         'declaredNumbers': _declared_numbers(graph, node, binding),
         'decimalColumns': _decimal_columns(graph, node, with_earlier_columns(binding)),
         'textColumns': text_columns_of(graph, node, binding),
@@ -262,6 +264,20 @@ def _changing_topics(graph: Graph, node: Query, head: Head, form: str) -> list[s
     tables = [table for table in node.tables if table.form == form and (form == CHANGES or table.key)]
     names = {graph.names[step] for table in tables for step in graph.upstream(table.node) if isinstance(step, Source)}
     return sorted(name for name in names if traits_in(head['sources'].get(name, {})).holds == 'messages')
+
+
+def _file_columns(graph: Graph, node: Query, binding: Binding, head: Head) -> Head:
+    if binding.plan is None:
+        return {}
+    specs = {spec.name: spec for spec in binding.plan.inputs}
+    found = {}
+    for table in node.tables:
+        name = graph.names[table.node]
+        is_read = bool(binding.plan.used.get(table.name))
+        facts = head['sources'].get(name, {})
+        if table.name in specs and (rules := file_columns(table, specs[table.name], is_read, facts)):
+            found[name] = rules
+    return found
 
 
 def _projections(graph: Graph, node: Query, binding: Binding) -> dict[str, list[str]]:

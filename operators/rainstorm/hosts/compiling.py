@@ -44,7 +44,7 @@ from ..sql.api import (
 )
 from .clock_checks import check_clock, check_histories, check_idle, check_watermarks
 from .compiled_frame import compiled_frame
-from .folders import add_filename, warnings_of_missing
+from .folders import add_filename
 from .loaded_columns import decide_quoted_nulls, quoted_null_warnings
 from .lookup_tables import add_lookup_facts
 from .new_tables import NewTable
@@ -302,10 +302,6 @@ def _compile(node: Query, schemas: list[Schema], tables: list[NewTable], later: 
         plan.warnings += quoted_null_warnings(new, plan)
         if new.table.listed_columns and new.facts:
             plan.warnings += check_columns(new.table, new.facts, plan.used[new.table.name])
-        if len(new.fields) > 1:
-            virtual = {FILENAME, *(partition['name'] for partition in new.facts['partitions'])}
-            read = [name for name in plan.used[new.table.name] if name not in virtual]
-            plan.warnings += warnings_of_missing(new.fields, read)
     return plan
 
 

@@ -26,16 +26,15 @@ from ..sql.api import (
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping, Sequence
+    from collections.abc import Mapping
     from typing import Any
 
     from ..formats.data_types import DataType
     from ..graph.query import Query, TableInput
     from ..runtime.query.schema import Schema
+    from ..sql.api import Input
 
     Facts = Mapping[str, Any]
-
-NAMED_FILES_MAX = 10
 
 
 def unite_schemas(schema: Schema, facts: Facts) -> None:
@@ -143,11 +142,15 @@ def add_filename(table: TableInput, schema: Schema, facts: Facts) -> None:
         schema.take_columns({**schema.types.kinds, FILENAME: 'string'})
 
 
-def warnings_of_missing(fields: Mapping[str, Collection[str]], read: Sequence[str]) -> list[str]:
-    """Warnings about files that lack a column in `read`. `fields` has the lowercase names in each sampled file."""
-    warnings = []
-    for file, names in fields.items():
-        missing = [column for column in read if column.lower() not in names]
-        if names and missing:
-            warnings.append(f'{file} has no column {", ".join(missing)}, so its rows have null there')
-    return warnings[:NAMED_FILES_MAX]
+def file_columns(table: TableInput, spec: Input, is_read: bool, facts: Facts) -> dict[str, Any]:
+    """How the columns of a file may differ from those of the others (`connectors/text/file-columns.ts`).
+
+    `is_read` is false if the query only counts the rows.
+    """
+    first, *others = [[name for name, _ in columns] for columns in facts.get('fileTypes') or [()]]
+    members = {
+        'optional': table.optional if is_read or not facts.get('isFolder') else ['*'],
+        'later': sorted({name for columns in others for name in columns}.difference(first)),
+        'ignoresNew': bool(facts.get('isFolder') and facts.get('types')) and (spec.is_closed or not spec.known_fields),
+    }
+    return {name: value for name, value in members.items() if value}

@@ -7,8 +7,6 @@ fact `sample` is a range of bytes in `samples`, such as [0, 4096], and `further`
 from __future__ import annotations
 
 import io
-import json
-from contextlib import suppress
 
 from .._dataclass import asdict
 from .._encoding import Unreadable
@@ -54,14 +52,13 @@ class NewTable:
     ) -> None:
         self.table = table
         self.facts = sources.get(graph.names[table.origin], {})
-        self.fields: dict[str, set[str]] = {}  # by sampled file, where the engine does not warn of missing ones
         self.has_quoted_empties = False  # it quotes every field, and may have empty ones (`loaded_columns.py`)
         with about_table(table.name):
             if table.expects_parquet:
                 check_parquet(table, self.facts)
             if table.listed_format:
                 check_format(table, self.facts, samples)
-            self.schema = _schema(graph, node, table, sources, samples, self.fields)
+            self.schema = _schema(graph, node, table, sources, samples)
         if table.listed_columns:
             self.schema = closed_schema(table, self.schema, self.schema.columns or {})
             return
@@ -71,14 +68,7 @@ class NewTable:
             add_partitions(node, self.schema, self.facts)
 
 
-def _schema(
-    graph: Graph,
-    node: Query,
-    table: TableInput,
-    sources: Mapping[str, Head],
-    samples: bytes,
-    fields: dict[str, set[str]],
-) -> Schema:
+def _schema(graph: Graph, node: Query, table: TableInput, sources: Mapping[str, Head], samples: bytes) -> Schema:
     upstream = [sources.get(graph.names[step], {}) for step in graph.upstream(table.node) if isinstance(step, Source)]
     schema = Schema(table.form, any(source.get('follow') for source in upstream))
     origin = table.origin
@@ -104,13 +94,11 @@ def _schema(
     elif declared and traits.types != 'loose':  # in which a column need not have a type
         _take_declared(table, schema, facts, declared)
     elif 'sample' in facts and table.listed_columns:
-        _, types = _sample(table, schema, facts, samples, fields)
+        _, types = _sample(table, schema, facts, samples)
         schema.take_columns(declared or types)
     elif 'sample' in facts:
-        data, types = _sample(table, schema, facts, samples, fields)
+        data, types = _sample(table, schema, facts, samples)
         schema.detect_maps(node, table, data)
-        if schema.has_values:
-            fields.clear()
         has_all = all(file.get('isAll') for file in _files(facts))
         is_whole = has_all and not facts['follow'] and len(data) < SAMPLE_BYTES
         schema.take_dialect(is_sqlite=traits.types == 'loose')
@@ -163,10 +151,8 @@ def _take_key(table: TableInput, schema: Schema, facts: Head) -> None:
     schema.has_old_rows = schema.form == CHANGES and lacks_key and facts.get('identity') is None
 
 
-def _sample(
-    table: TableInput, schema: Schema, facts: Head, samples: bytes, fields: dict[str, set[str]]
-) -> tuple[bytes, dict[str, str]]:
-    """The rows of all sampled files, and the types that they declare. Notes the names in each file in `fields`."""
+def _sample(table: TableInput, schema: Schema, facts: Head, samples: bytes) -> tuple[bytes, dict[str, str]]:
+    """The rows of all sampled files, and the types that they declare."""
     data = b''
     types: dict[str, str] = {}
     names: tuple[str, ...] = ()  # of the CSV columns so far, whose spelling later files adopt
@@ -182,20 +168,7 @@ def _sample(
         rows, declared = sample_of(records, table, schema.form, schema.is_csv)
         data += rows
         types = {**declared, **types}
-        is_known = facts['follow'] if layout else file['isAll'] and schema.form == ROWS
-        if is_known and facts.get('further') and not file.get('isPicked'):
-            fields[file['file']] = _names_in(rows)
     return data, types
-
-
-def _names_in(rows: bytes) -> set[str]:
-    names: set[str] = set()
-    for line in rows.splitlines():
-        with suppress(ValueError, RecursionError):  # the line fails again when the job reads it
-            row = json.loads(line)
-            if isinstance(row, dict):
-                names.update(map(str.lower, row))
-    return names
 
 
 def _key_of(table: TableInput, facts: Head) -> list[str]:

@@ -5,6 +5,9 @@ from __future__ import annotations
 from itertools import islice
 from operator import itemgetter, length_hint
 
+from .._pieces import SourceValueError
+from .._rows import Row, short_row_problem
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -124,13 +127,14 @@ class Chunk:
 class SourceChunk(Chunk):
     """The next `size` records of a piece of the input. Rows are created as they are read."""
 
-    def __init__(self, piece: Piece, size: int) -> None:
+    def __init__(self, piece: Piece, size: int, rejects_short_rows: bool = False) -> None:
         super().__init__(piece.origins, None, None, range(piece.size), ALONE)
         self.cursor, self._piece, self._size = piece.cursor, piece, size
         self._reads_lines = False
+        self._records = map(_whole_row, piece.records) if rejects_short_rows and not piece.names else piece.records
 
     def read(self) -> Iterator[Any]:
-        records = self.cursor if self._reads_lines else self._piece.records
+        records = self.cursor if self._reads_lines else self._records
         return records if self._size == self.left() else islice(records, self._size)
 
     def split_columns(self, names: Sequence[str]) -> list[list[str]] | None:
@@ -141,6 +145,12 @@ class SourceChunk(Chunk):
 
     def record_of(self, item: Any) -> Any:
         return next(self._piece.made(iter((item,)))) if self._reads_lines else item
+
+
+def _whole_row(row: Any) -> Any:
+    if isinstance(row, Row) and row._surplus < 0:
+        raise SourceValueError(short_row_problem(row, 'null_padding=True'), row)
+    return row
 
 
 def gather(column: Sequence[Any] | None, picks: Sequence[int]) -> list[Any] | None:

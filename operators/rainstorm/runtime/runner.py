@@ -139,10 +139,12 @@ class Runner:
         if source.form.kind == 'jsonl' and (piece.is_parsed or self.context.inliner is not None):
             self.context.parse_json = _parsed if piece.is_parsed else self._json_parser(piece, source)
         self.context.may_hold = True
+        dialect = source.form.dialect
+        rejects_short_rows = dialect is not None and not dialect.is_only_queried  # a query judges them itself
         rest = left - size
         while left > rest:
             size = min(left - rest, self.context.chunk_records or left)
-            self.built.entries[source].emit(SourceChunk(piece, size))
+            self.built.entries[source].emit(SourceChunk(piece, size, rejects_short_rows))
             left = length_hint(piece.cursor)
         self._park()
 

@@ -15,6 +15,7 @@ import {
 import { sourceFormat } from '../../kernels/index.ts';
 import { openLocalInput } from '../local-input.ts';
 import type { Source, SourceEnd, SourceOptions, SourceStep } from '../source.ts';
+import { checkFileColumns } from '../text/file-columns.ts';
 import { readBytesFor } from '../text/text-source.ts';
 import { rejectLine } from './broken-lines.ts';
 import { FileWatch } from './file-watch.ts';
@@ -273,6 +274,7 @@ export function recordsOf(
     formatOf,
     closedChecks: ofMany?.closedChecks,
     decimalColumns: decimalColumnsOf(plan.spec, index),
+    checkColumns: (name, source) => checkFileColumns(plan.spec, index, { name, source }),
     sourceIndex: index,
     fileNumber,
     readBytes,

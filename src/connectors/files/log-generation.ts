@@ -73,6 +73,8 @@ export interface LogRecords {
   /** the record format of a file with these settings */
   readonly formatOf: (source: SourceSpec) => RecordFormat;
   readonly decimalColumns: DecimalColumns;
+  /** Throws if a file with these settings lacks a column that it must have. */
+  readonly checkColumns?: (name: string, source: SourceSpec) => void;
   readonly warn?: ((warning: JobWarning) => Promise<void>) | undefined;
   /** By log, so that a file that is opened again need not count its rows again. */
   readonly closedChecks?: Map<string, ClosedCheck> | undefined;
@@ -373,6 +375,8 @@ export class LogGeneration {
     if (size > 0 && this.#place.offset > 0) source = await this.#sourceSpec(extentOf(size));
     this.#isFormatUnknown = source === null && size > 0;
     if (source === null) return null;
+    // A rotated file may be opened only to find out whether it is the log.
+    if (!this.#options.isRotated) this.#options.records.checkColumns?.(this.#options.path, source);
     const text = new SourceText({ input: this.#file, source, extent: this.#extent });
     return this.#readerOf(source, text);
   }

@@ -13,9 +13,11 @@ import {
   type TextCheck,
 } from '../../records/index.ts';
 import { isParquet, isParquetInput, PARQUET_SIGNATURE_BYTES } from '../parquet/parquet-text.ts';
+import { withPartitionFields } from '../paths/partitions.ts';
 import type { SourceInput } from '../source-input.ts';
 import { encodingSample, firstLines } from './encoding-sample.ts';
 import { SourceText, type TextExtent } from './source-text.ts';
+import { hasUnclosedArray } from './unclosed-array.ts';
 
 /** Beginning of a file that tells how its records are written. */
 export const SAMPLE_BYTES = 64 * 1024;
@@ -168,4 +170,32 @@ function sizeFor({ extent, isCompressed }: FurtherFile, most: number): number {
 export async function countsRows(source: SourceSpec, input: SourceInput): Promise<boolean> {
   const mayBe = source.dataFormat !== undefined && source.encoding === 'utf-8';
   return mayBe && (await isParquetInput(input));
+}
+
+interface SpecQuestion {
+  readonly input: SourceInput;
+  readonly extent: TextExtent;
+  readonly file: { readonly name: string; readonly number: number } | null;
+  readonly checksTitle: boolean;
+}
+
+/** How the file is written: when the job was accepted, the first one of a set was looked at. */
+export async function specOf(
+  resolved: SourceSpec,
+  { input, extent, file, checksTitle }: SpecQuestion,
+): Promise<SourceSpec> {
+  if (file === null) return resolved;
+  const isArchive = await isCompressed(input);
+  const source = withPartitionFields(isArchive ? withDecompression(resolved) : resolved, file.name);
+  // A connector may have sampled another file, and a reloaded table may have changed since.
+  const isUnchecked = resolved.connector !== undefined || resolved.reload !== undefined;
+  const further = { input, extent, isCompressed: isArchive, checksTitle };
+  const isSampled = file.number === 0 && !isUnchecked;
+  const own = isSampled ? source : ((await specOfFurtherFile(source, further)) ?? source);
+  // Submission checks this for the files that it can list, if the first one has this format.
+  const mayBeCut = own.format === 'json' && (isUnchecked || resolved.format !== 'json');
+  if (mayBeCut && (await hasUnclosedArray(input, own.hasValues))) {
+    throw fault('SOURCE_CUT_OFF', { source: input.name });
+  }
+  return own;
 }

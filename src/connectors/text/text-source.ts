@@ -27,12 +27,11 @@ import { fileLocation, sourceLocation } from '../locations.ts';
 import { openInput } from '../open-input.ts';
 import { checkLateDurations } from '../parquet/late-durations.ts';
 import { parquetFile } from '../parquet/read-parquet.ts';
-import { withPartitionFields } from '../paths/partitions.ts';
 import type { Source, SourceOptions, SourceStep } from '../source.ts';
 import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-input.ts';
 import { DecimalCheck } from './decimal-check.ts';
-import { warnOfColumns } from './file-columns.ts';
-import { countsRows, isCompressed, specOfFurtherFile, withDecompression } from './file-spec.ts';
+import { checkFileColumns } from './file-columns.ts';
+import { countsRows, specOf } from './file-spec.ts';
 import { type LentFile, LentText, type TakenRange } from './lent-text.ts';
 import { localFileOf } from './local-ranges.ts';
 import { ParquetRecords, withFieldChoice } from './parquet-records.ts';
@@ -48,7 +47,6 @@ import {
   type TextPosition,
 } from './text-identity.ts';
 import { TotalsCheck } from './totals-check.ts';
-import { hasUnclosedArray } from './unclosed-array.ts';
 
 /** How often a source that may grow is looked at. */
 const GROWTH_MS = 50;
@@ -206,7 +204,7 @@ export class TextSource implements Source {
             readBytes: readBytesFor({ kind: asColumns ? 'text' : 'lines' }, options),
           })
         : new RecordCutter({ ...cutting, decimals, localFile });
-      await warnOfColumns(file && queried && { ...file, source, queried }, records, options);
+      if (file !== null) checkFileColumns(plan.spec, index, { name: file.name, source, records });
       records.limit = (options.until as TextPosition | null)?.offset ?? null;
       const opened = new TextSource(options, content === null ? location() : null, {
         input,
@@ -250,7 +248,12 @@ export class TextSource implements Source {
   async take(first: number, most: number): Promise<SourceStep> {
     const cut = await (this.#lent ?? this.#records).take(first, most);
     if (cut === null) return this.#atEnd(first, most);
-    if ('step' in cut) return this.#passRange(cut);
+    const step = 'step' in cut ? this.#passRange(cut) : this.#passRecords(cut);
+    if (this.#totals.isSuspect && (await this.hasTakenAll())) this.#totals.end(this.name);
+    return step;
+  }
+
+  #passRecords(cut: CutRecords): SourceStep {
     this.#advance(cut);
     if (cut.count > 0) this.#totals.note(cut.text);
     const { count, blocks, missing, bytes } = cut;
@@ -384,7 +387,7 @@ export class TextSource implements Source {
   async #atEnd(first: number, most: number): Promise<SourceStep> {
     const records = this.#records;
     if (records.limit !== null) {
-      await this.#totals.end(this.name, this.#options);
+      if (records.limit === this.#offsets.end) this.#totals.end(this.name);
       return { kind: 'end' };
     }
     records.limit = this.#offsets.end;
@@ -466,32 +469,4 @@ function locationOf({ spec }: SourceOptions['plan'], { name, path }: SetFile): F
 
 function endAt(end: number): TextExtent {
   return { end, findEnd: () => Promise.resolve(end) };
-}
-
-interface SpecQuestion {
-  readonly input: SourceInput;
-  readonly extent: TextExtent;
-  readonly file: SetFile | null;
-  readonly checksTitle: boolean;
-}
-
-/** How the file is written: when the job was accepted, the first one of a set was looked at. */
-async function specOf(
-  resolved: SourceSpec,
-  { input, extent, file, checksTitle }: SpecQuestion,
-): Promise<SourceSpec> {
-  if (file === null) return resolved;
-  const isArchive = await isCompressed(input);
-  const source = withPartitionFields(isArchive ? withDecompression(resolved) : resolved, file.name);
-  // A connector may have sampled another file, and a reloaded table may have changed since.
-  const isUnchecked = resolved.connector !== undefined || resolved.reload !== undefined;
-  const further = { input, extent, isCompressed: isArchive, checksTitle };
-  const isSampled = file.number === 0 && !isUnchecked;
-  const own = isSampled ? source : ((await specOfFurtherFile(source, further)) ?? source);
-  // Submission checks this for the files that it can list, if the first one has this format.
-  const mayBeCut = own.format === 'json' && (isUnchecked || resolved.format !== 'json');
-  if (mayBeCut && (await hasUnclosedArray(input, own.hasValues))) {
-    throw fault('SOURCE_CUT_OFF', { source: input.name });
-  }
-  return own;
 }

@@ -1,6 +1,6 @@
 /**
  * `--require-columns`: refuses a query before it starts if one of its files lacks a column that it reads.
- * Without the option, the rows of such a file get null there, with a warning.
+ * Without the option, a column may still be missing from the files before the first that has it (`check-files.ts`).
  */
 import { readInputList } from '../../connectors/index.ts';
 import { type Fault, fault } from '../../core/index.ts';
@@ -26,7 +26,7 @@ export async function requireColumns(job: SampledJob): Promise<void> {
       const present = new Set([...own, ...fromPath].map((name) => name.toLowerCase()));
       const missing = queried.filter((name) => !present.has(name.toLowerCase()));
       if (missing.length === 0) continue;
-      const problem = `${file} has no column ${missing.join(', ')}, so nothing was loaded (its columns are ${own.join(', ')}); correct the file, or leave out --require-columns to load null there`;
+      const problem = `${file} has no column ${missing.join(', ')}, so nothing was loaded (its columns are ${own.join(', ')}); correct the file`;
       throw fault('USAGE', { problem });
     }
   }

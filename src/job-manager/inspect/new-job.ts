@@ -22,6 +22,7 @@ import {
   viewsOf,
   withPythonApi,
 } from '../../job/index.ts';
+import { checkFiles } from '../accept/check-files.ts';
 import { previousQueries, withContinuedSources } from '../accept/continued-sources.ts';
 import { checkLaterTitles } from '../accept/later-titles.ts';
 import { inheritHistory, warningsOfNewFiles } from '../accept/new-files.ts';
@@ -247,6 +248,7 @@ async function acceptFresh(
   await checkLaterTitles({ id, spec: resolved.spec, fs });
   if (command.requireUnchanged) await requireUnchanged({ id, spec: resolved.spec }, fs);
   if (command.requireColumns) await requireColumns({ id, spec: resolved.spec, fs });
+  await checkFiles({ id, spec: resolved.spec, fs });
   const notes = [
     ...warnings,
     ...warningsOfNewFiles(job, run.written, resolved.spec),

@@ -20,8 +20,6 @@ export interface Sample {
   readonly text: Uint8Array;
   /** The text ends with a whole record. */
   readonly isAll: boolean;
-  /** Only some rows were picked, so it does not show which fields the file lacks. */
-  readonly isPicked?: boolean;
   readonly csv?: RecordFormat | undefined;
   /** The file is a JSON array, and each item is a record, even a scalar. */
   readonly hasItems?: boolean | undefined;
@@ -82,7 +80,7 @@ export async function rowsWithField(
     const found = await (isPipe(file)
       ? SourceSample.with(job, index, search)
       : SourceSample.ofFile(job, index, file, search));
-    if (found !== null) return { ...found, isPicked: true };
+    if (found !== null) return found;
   }
   return null;
 }

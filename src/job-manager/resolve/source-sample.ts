@@ -171,7 +171,7 @@ export class SourceSample {
    * The fields that are read from a Parquet file; null for any other file.
    * @throws PARQUET_UNREADABLE, PARQUET_NOT_SEEKABLE
    */
-  async parquetFields(): Promise<Pick<ParquetRows, 'types' | 'periods'> | null> {
+  async parquetFields(): Promise<Pick<ParquetRows, 'types' | 'periods' | 'total'> | null> {
     const input = this.#input;
     if (!(await isParquetInput(input))) return null;
     const { follow, hasCommitLog, columns } = this.#source;
@@ -217,6 +217,20 @@ export class SourceSample {
     try {
       const { sample, isAll } = await firstLines(text, SAMPLE_BYTES);
       return { text: sample, isAll };
+    } finally {
+      text.close();
+    }
+  }
+
+  /** The end of a resolved source's text. Empty if it is long, and could only be decoded from its beginning. */
+  async lastRows(): Promise<Uint8Array> {
+    const text = this.#textIn(this.#source.encoding, this.#source.skip);
+    try {
+      const { sample, isAll } = await firstLines(text, SAMPLE_BYTES);
+      if (isAll) return sample;
+      if (!text.isPlain || text.end === null) return new Uint8Array(0);
+      const last = unsetBytes(Math.min(SAMPLE_BYTES, text.end));
+      return last.subarray(0, await text.read(last, text.end - last.length));
     } finally {
       text.close();
     }

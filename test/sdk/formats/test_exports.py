@@ -96,11 +96,20 @@ class Footers(unittest.TestCase):
             text = last.before(''.join(lines[:cut]), False) + last.before(''.join(lines[cut:]), True)
             self.assertEqual(text, 'a,1\nb,2\r\n')
 
-    def test_only_undeclared_totals_in_the_last_row_get_a_warning(self) -> None:
-        for text, lines, warns in ((',"Sum",3\n\n', None, True), ('Sum,3\n', 0, False), ('Sum,3\na,1', None, False)):
-            with mock.patch.object(footer, 'warn') as warn:
-                self.assertEqual(footer.Footer('in.csv', lines).before(text, True), text)
-            self.assertEqual(warn.called, warns, text)
+    def test_only_undeclared_totals_in_the_last_row_are_refused(self) -> None:
+        with self.assertRaisesRegex(Unreadable, "begins with 'Sum'.*footer=1"):
+            footer.Footer('in.csv', None).before(',"Sum",3\n\n', True)
+        self.assertEqual(footer.Footer('in.csv', 0).before('Sum,3\n', True), 'Sum,3\n')
+        undeclared = footer.Footer('in.csv', None)
+        self.assertEqual(undeclared.before('a,2\nSum,3\n', False), 'a,2\n')
+        self.assertEqual(undeclared.before('a,1', True), 'Sum,3\na,1')
+
+
+class ShortRows(unittest.TestCase):
+    def test_a_short_row_fails_unless_it_is_padded(self) -> None:
+        with self.assertRaisesRegex(ValueError, 'lacks 1 of the fields.*null_padding=True'):
+            rainstorm.csv().test('a,b', '1,2', '3')
+        self.assertEqual(rainstorm.csv(null_padding=True).test('a,b', '1,2', '3')[1], {'a': '3', 'b': None})
 
 
 class LetterCase(unittest.TestCase):

@@ -256,16 +256,35 @@ class Pairs(unittest.TestCase):
         self.assertEqual(run('SELECT v FROM FILE', 'id\tv\n1\t9,5\n')[0], [('9,5',)])
 
 
+class Folders(unittest.TestCase):
+    def read(self, query, *texts):
+        with tempfile.TemporaryDirectory() as folder:
+            for number, text in enumerate(texts):
+                Path(folder, f'{number}.csv').write_text(text)
+            return [tuple(row.values()) for row in rainstorm.sql(query.replace('FOLDER', f"'{folder}'")).collect()]
+
+    def test_a_column_may_appear_and_one_that_is_not_read_may_disappear(self):
+        self.assertEqual(self.read('FROM FOLDER', 'id\n1\n', 'id,n\n2,5\n'), [(1, None), (2, 5)])
+        self.assertEqual(self.read('SELECT id FROM FOLDER', 'id,n\n1,5\n', 'id\n2\n'), [(1,), (2,)])
+
+    def test_a_column_that_is_read_must_be_optional_to_disappear_or_be_renamed(self):
+        for texts in (('id,n\n1,5\n', 'id\n2\n'), ('id,m\n2,7\n', 'id,n\n1,5\n')):
+            with self.assertRaisesRegex(UnsupportedError, r"has no column n.*optional := \['n'\]"):
+                self.read('SELECT id, n FROM FOLDER', *texts)
+            for source in ("source(FOLDER, optional := ['n'])", 'read_csv(FOLDER, union_by_name = true)'):
+                self.assertEqual(self.read(f'SELECT id, n FROM {source} ORDER BY 1', *texts), [(1, 5), (2, None)])
+
+
 class Rows(unittest.TestCase):
     TITLES = 'id\ttitle\n1\tMorning\n2\t"Untitled\n3\tNoon\n4\tThe 12"\n5\tNight\n'
 
     def test_a_surplus_field_rejects_its_row_and_is_no_column(self):
         rows, stderr = run('FROM FILE', 'id,address,amount\n1,Mill Lane,10,\n2,Park Road, 5,900\n3,Short\n4,a,1\n')
-        self.assertEqual(rows, [(1, 'Mill Lane', 10), (3, 'Short', None), (4, 'a', 1)])
+        self.assertEqual(rows, [(1, 'Mill Lane', 10), (4, 'a', 1)])
         self.assertIn('1 more field than', stderr)
 
     def test_a_markdown_fence_is_no_row(self):
-        self.assertEqual(run('FROM FILE', '```csv\na,b\n1,2\n3,4\n5\n```\n')[0], [(1, 2), (3, 4), (5, None)])
+        self.assertEqual(run('FROM FILE', '```csv\na,b\n1,2\n3,4\n```\n')[0], [(1, 2), (3, 4)])
         with self.assertRaisesRegex(UnsupportedError, "Markdown fence.*comment := '`'"):
             run('FROM FILE', '```\nname\nAnn\n```\n')
 
@@ -278,16 +297,21 @@ class Rows(unittest.TestCase):
             check_row(retried_row(letter, ('id', 'amount')), is_quote_declared=False)
         check_row(retried_row(letter, ('id', 'amount', '2')), is_quote_declared=False)
 
-    def test_a_short_row_is_reported(self):
-        rows, stderr = run('FROM FILE', 'a,b,c\n1,,3\n4,5\n6,7,8\n')
-        self.assertEqual(rows, [(1, None, 3), (4, 5, None), (6, 7, 8)])
-        self.assertIn('warning: a CSV row has no field for c,', stderr)
+    def test_a_short_row_is_rejected_unless_it_is_padded(self):
+        text = 'a,b,c\n1,,3\n4,5\n6,7,8\n'
+        rows, stderr = run('FROM FILE', text)
+        self.assertEqual(rows, [(1, None, 3), (6, 7, 8)])
+        self.assertIn('lacks 1 of the fields of its file', stderr)
+        padded = [(1, None, 3), (4, 5, None), (6, 7, 8)]
+        self.assertEqual(run('FROM csv(FILE, null_padding := true)', text), (padded, ''))
+        with self.assertRaisesRegex(ValueError, 'null_padding := true'):
+            check_row(retried_row('{"a": "4", "b": null}', ('a', 'b')), is_quote_declared=False)
 
-    def test_a_stray_quote_is_reported(self):
-        rows, stderr = run('SELECT id FROM FILE', self.TITLES)
-        self.assertEqual(rows, [(1,), (5,)])
-        self.assertIn('spans 3 lines that each look like a row', stderr)
-        self.assertIn('warning: a quoted field spans', run('FROM FILE', self.TITLES.replace('\t', ','))[1])
+    def test_a_stray_quote_rejects_its_row_with_any_delimiter(self):
+        for delimiter in '\t,;':
+            rows, stderr = run('SELECT id FROM FILE', self.TITLES.replace('\t', delimiter))
+            self.assertEqual(rows, [(1,), (5,)])
+            self.assertIn('spans 3 lines that each look like a row', stderr)
 
     def test_a_line_break_in_quotes_is_no_stray_quote(self):
         self.assertEqual(run('FROM FILE', 'a\tb\tc\n1\t"x\ny"\t2\n'), ([(1, 'x\ny', 2)], ''))

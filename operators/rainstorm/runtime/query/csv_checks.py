@@ -1,8 +1,8 @@
 """Finds CSV rows whose values may not be in their columns: those with a surplus or missing field, or a stray quote.
 
 A file without quoting may have a value that begins with a quote. Everything up to the next quote then reads as one
-field, in which each line has as many delimiters as a whole row. With tabs that is no coincidence, and the row is
-rejected. Other delimiters also occur in prose, so they only cause a warning.
+field, in which each line has as many delimiters as a whole row. Such a row is rejected. Delimiters other than tabs also
+occur in prose, so it takes three such lines.
 """
 
 from __future__ import annotations
@@ -13,9 +13,10 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 
 from ..._patterns import lazy_pattern
-from ..._rows import Row, surplus_row
-from ..._warnings import warn
+from ..._rows import Row, short_row_problem, surplus_row
+from ...graph.query import TableInput
 from ...sql.api import SqlError
+from ..context import UnsupportedError
 
 _REMEDY = """read the file with csv(..., quote := '') if it does not quote its fields, or else with quote := '"'."""
 # Two lines of an address may well have a comma each.
@@ -34,20 +35,38 @@ def check_header(names: Sequence[str]) -> None:
         raise SqlError(f"a CSV file has the Markdown fence {names[0]} as its header; use csv(..., comment := '`')")
 
 
-def check_row(row: Row, is_quote_declared: bool) -> None:
+def check_file_columns(table: TableInput, read: Sequence[str]) -> None:
+    """Without the engine, applies the rule of `connectors/text/file-columns.ts`. Raises UnsupportedError."""
+    dialect = table.dialect
+    if dialect is None or len(dialect.headers) < 2 or '*' in table.optional:
+        return
+    files = [(file, names, set(map(str.lower, names))) for names, file in dialect.headers.items()]
+    for column in read:
+        if column.lower() in map(str.lower, table.optional):
+            continue
+        having = [n for n, (_, _, own) in enumerate(files) if column.lower() in own]
+        for n, (file, names, own) in enumerate(files if having else ()):
+            if n not in having and (n > having[0] or not own <= files[having[0]][2]):
+                raise UnsupportedError(
+                    f'{file} has no column {column}, unlike other files of its source (its columns are '
+                    f"{', '.join(names)}); correct the file, or read null there with "
+                    f"source(..., optional := ['{column}'])"
+                )
+
+
+def check_row(row: Row, is_quote_declared: bool, pads: bool = False) -> None:
     """Raises ValueError if the row must not be read."""
-    if row._surplus:
+    if row._surplus > 0:
         noun = 'fields' if row._surplus > 1 else 'field'
         raise ValueError(
             f'the row has {row._surplus} more {noun} than its file has columns; '
             'quote a value that contains the delimiter, or read a log with lines()'
         )
+    if row._surplus < 0 and not pads:
+        raise ValueError(short_row_problem(row, 'null_padding := true'))
     if _is_one_line_of_text(row):
         return
     fields = [field for field in row if isinstance(field, str)]
-    if len(fields) < len(row) and None in row:
-        missing = next(name for name, field in zip(row._names, row) if field is None)
-        warn('short row', f'a CSV row has no field for {missing}, so it gets null; see `rainstorm help "short row"`')
     if is_quote_declared or len(fields) < 2 or '\n' not in ''.join(fields):
         return
     _check_stray_quote(fields, len(row))
@@ -69,15 +88,15 @@ def _check_stray_quote(fields: Sequence[str], columns: int) -> None:
         are_alike = 0 < first <= last and all(count == first for count in others)
         if not are_alike or last != columns - 1:
             continue
-        problem = f'a quoted field spans {len(lines)} lines that each look like a row; {_REMEDY}'
-        if delimiter == '\t':
-            raise ValueError(problem)
-        if len(lines) >= _PROSE_LINES_MIN and first == last:
-            warn('stray quote', problem)
+        if delimiter == '\t' or (len(lines) >= _PROSE_LINES_MIN and first == last):
+            raise ValueError(f'a quoted field spans {len(lines)} lines that each look like a row; {_REMEDY}')
 
 
-def retried_row(record: object, columns: Collection[str]) -> object:
-    """The row of a dead letter that holds a JSON object, in which a surplus field is named by its position."""
+def retried_row(record: object, columns: Collection[str], partitions: Collection[str] = ()) -> object:
+    """The row of a dead letter that holds a JSON object, in which a surplus field is named by its position.
+
+    A missing field is null there, and an empty one is ''.
+    """
     fields = dict(zip(record._names, record)) if isinstance(record, Row) and not record._surplus else record
     if isinstance(record, str):
         with suppress(ValueError):  # the query reports it
@@ -85,7 +104,8 @@ def retried_row(record: object, columns: Collection[str]) -> object:
     if not isinstance(fields, dict):
         return record
     surplus = sum(name.rstrip('_') == str(place) and name not in columns for place, name in enumerate(fields))
-    return surplus_row(tuple(fields), fields.values(), surplus)
+    missing = sum(value is None for name, value in fields.items() if name not in partitions)
+    return surplus_row(tuple(fields), fields.values(), surplus or -missing)
 
 
 def may_have_stray_quote(data: bytes, delimiter: str, columns: int) -> bool:

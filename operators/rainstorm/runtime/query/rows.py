@@ -173,6 +173,7 @@ def _objects_of(
     objects = []
     envelopes = Envelopes(is_change=form == CHANGES)
     is_text = table.has_lines
+    pads = is_csv and table.dialect is not None and table.dialect.pads_rows
     # Only a connector's NaN is kept. The results of a Python function are written as JSON, in which NaN is null.
     is_from_connector = isinstance(table.origin, Source) and table.origin.function is None
     has_floats = form == ROWS and not is_csv and is_from_connector
@@ -186,7 +187,7 @@ def _objects_of(
                 fields = None
             else:
                 if is_csv and isinstance(record, Row):
-                    check_row(record, table.declares_quote)
+                    check_row(record, table.declares_quote, pads)
                 row = convert(record) if convert else record
                 fields = {'line': row} if is_text else _fields_of(row, is_csv, columns)
                 if has_floats:

@@ -28,6 +28,7 @@ from ...sql.api import (
     GROUP_FILES,
     GUARDED_ROWS,
     JSON_LINES,
+    PARTITION,
     SAMPLE_BYTES,
     ColumnBlocks,
     CopyText,
@@ -39,9 +40,9 @@ from ...sql.api import (
 from ..chunk import ALONE, FOREVER, Chunk
 from ..context import Failure
 from .binary_envelopes import may_have_binary
-from .chosen_decimals import check_decimals, comma_dialect
+from .chosen_decimals import check_decimals
 from .closed_tables import check_header
-from .csv_checks import may_have_stray_quote, retried_row
+from .csv_checks import check_file_columns, may_have_stray_quote, retried_row
 from .declarations import decided_types
 from .held_batches import HeldBatch, held_sizes, joined
 from .held_sample import sample_held
@@ -91,8 +92,9 @@ class QueryTables(ViewFeeder):
         self._held = self.state.table('held')  # (1)
         self._queues: dict[int, Queue] = {}  # (2)
         self._held_split: SplitId | None = None  # see `holding`
-        for dialect in filter(None, map(comma_dialect, node.tables)):
-            dialect.decimal_problems.clear()  # the file may have been corrected since an earlier run
+        for dialect in filter(None, (table.dialect for table in node.tables)):
+            dialect.decimal_problems.clear()  # the files may have been corrected since an earlier run
+            dialect.headers.clear()
         context.chunk_records = None
         if not context.graph.user_steps():
             context.least_records = _WHOLE_BATCH
@@ -284,7 +286,7 @@ class QueryTables(ViewFeeder):
         if self.state.binding.plan is None:
             self._take_upstream_plans()
         if not self._is_satisfied(side):
-            check_decimals(self.node, self.state.binding, side)
+            self._check_files(side)
         records = self._records_of(side, chunk)
         rows = self._rows_of(side, records)
         if rows.data:
@@ -303,6 +305,13 @@ class QueryTables(ViewFeeder):
             by_index = sorted(rows.failed, key=lambda failure: failure[0])
             self.report(chunk, by_index, {0: self.node.rejects_as})
 
+    def _check_files(self, side: int) -> None:
+        """Fails for what the package's own reader has found in the columns that the query reads."""
+        binding = self.state.binding
+        table = self.node.tables[side]
+        check_decimals(self.node, binding, side)
+        check_file_columns(table, binding.plan.used.get(table.name, ()) if binding.plan else ())
+
     def _records_of(self, side: int, chunk: Chunk) -> Sequence[Any]:
         """The records as the table reads them. While its columns are unknown, they also decide whether it is CSV."""
         table = self.node.tables[side]
@@ -313,7 +322,8 @@ class QueryTables(ViewFeeder):
             source_format = getattr(table.origin, 'form', None)
             schema.take_dialect(is_csv=isinstance(records[0], Row) and not getattr(source_format, 'typed', False))
         if self.context.is_retried and schema.is_csv:
-            records = [retried_row(record, self.columns(side)) for record in records]
+            partitions = [name for name, column in schema.types.columns.items() if column.rule == PARTITION]
+            records = [retried_row(record, self.columns(side), partitions) for record in records]
         if schema.meanings and isinstance(table.node, Source):
             records = marked_records(chunk, schema, self.context)
         return records
@@ -409,7 +419,7 @@ class QueryTables(ViewFeeder):
             binding.plan = compile_sampled(self.node, binding.schemas, LaterQueries.running(self.context, self.node))
         for side in range(len(self.node.tables)):
             self._check_schemas(side, [])
-            check_decimals(self.node, binding, side)
+            self._check_files(side)
         for number, message in enumerate(binding.plan.warnings):
             warn(f'{self.name} {number}', message)
         self._absorb_all_held()

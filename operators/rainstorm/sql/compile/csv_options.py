@@ -20,6 +20,7 @@ CSV_OPTIONS: dict[str, tuple[type, ...]] = {
     'quote': (str,),
     'comment': (str,),
     'allow_quoted_nulls': (bool,),
+    'null_padding': (bool,),
     'thousands': (str,),
     'dateformat': (str, list),
 }
@@ -41,6 +42,7 @@ _SOURCE_OPTIONS: dict[str, tuple[type, ...]] = {
     'changes': (bool,),
     'inserts': (bool,),
     'types': (dict,),
+    'optional': (str, list),
     'follow': (bool,),
     'migration': (str,),
 }

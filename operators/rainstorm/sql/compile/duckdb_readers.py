@@ -29,6 +29,7 @@ _CSV_TYPES: dict[str, type] = {
     'skip': int,
     'dateformat': str,
     'allow_quoted_nulls': bool,
+    'null_padding': bool,
     **_COMMON_TYPES,
 }
 _EXPECTED = {bool: 'true or false', str: 'a string', int: 'a whole number'}
@@ -44,8 +45,8 @@ _REMEDIES = {
 }
 
 
-def reader_arguments(call: Tree) -> tuple[str, dict[str, Any] | None, bool]:
-    """The path, the options of `csv()` if it reads CSV, and whether `*` includes `filename`. Raises ValueError."""
+def reader_arguments(call: Tree) -> tuple[str, dict[str, Any] | None, dict[str, bool]]:
+    """The path, the options of `csv()` if it reads CSV, and those of every reader. Raises ValueError."""
     function = function_name(call)
     is_csv = READER_FORMATS[function] == 'csv'
     known = _CSV_TYPES if is_csv else _COMMON_TYPES
@@ -65,7 +66,7 @@ def reader_arguments(call: Tree) -> tuple[str, dict[str, Any] | None, bool]:
         options[own_name] = value
     if options.get('header') is False:  # DuckDB would call the first column `column0`, and csv() calls it `0`
         raise ValueError(f'{function}() does not support header = false; {_NAMES_REMEDY}')
-    if not options.pop('union_by_name', True):
+    if not options.get('union_by_name', True):
         raise ValueError(f'{function}() always matches the columns of its files by name; remove union_by_name')
-    shows_filename = options.pop('filename', False)
-    return path, settled_csv_options(options) if is_csv else None, shows_filename
+    common = {name: options.pop(name, False) for name in _COMMON_TYPES}
+    return path, settled_csv_options(options) if is_csv else None, common

@@ -47,7 +47,7 @@ class Reference:
 
     `csv`, `lines` and `source` are the options of the function of that name, if it reads the table.
     `read_json()` sets `is_json`, `read_parquet()` sets `is_parquet`, and the option `filename = true` sets
-    `shows_filename` (`duckdb_readers.py`).
+    `shows_filename`, as `union_by_name = true` does `unites_columns` (`duckdb_readers.py`).
 
     With `late_of`, it is no source, but stands for the late rows of that table (`late_rows.py`).
     """
@@ -69,6 +69,7 @@ class Reference:
     is_json: bool = False
     is_parquet: bool = False
     shows_filename: bool = False
+    unites_columns: bool = False
 
     @property
     def read_options(self) -> tuple[object, ...]:
@@ -315,12 +316,13 @@ class Query:
 
     def _reader(self, call: Tree, table: Tree) -> Reference:
         try:
-            path, csv, shows_filename = reader_arguments(call)
+            path, csv, common = reader_arguments(call)
             check_date_formats((csv or {}).get('dateformat', ()), self._syntax)
         except ValueError as error:
             raise self.error(str(error), table) from None
         kind = READER_FORMATS[function_name(call)]
-        reference = Reference(path, is_quoted=True, csv=csv, shows_filename=shows_filename)
+        reference = Reference(path, is_quoted=True, csv=csv, shows_filename=common['filename'])
+        reference = replace(reference, unites_columns=common['union_by_name'])
         return replace(reference, is_json=kind == 'json', is_parquet=kind == 'parquet')
 
     def _source(self, call: Tree, table: Tree) -> Reference:
