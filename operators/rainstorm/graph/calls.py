@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from .._time import Duration
+    from .dropped_updates import DeletionRule
 
 ASYNC_CONCURRENCY = 16
 CONCURRENCY_MAX = 10_000
@@ -33,6 +34,7 @@ class Calls(Step):
     """`kind` is 'filter', 'transform' or 'batch'. `timeout` is in seconds, and `rate` in calls per second."""
 
     allows_async = True
+    deletion_rule: DeletionRule | None = None  # if it precedes a sink with apply=True
 
     def __init__(
         self,

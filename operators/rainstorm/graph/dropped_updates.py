@@ -14,11 +14,12 @@ from types import GeneratorType
 
 from .._steps import Filter, Spread, Transform
 from .._unfinished import ALWAYS_TRUE, UNAWAITED, finished
+from .calls import Calls
 from .nodes import Map
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Generator, Mapping, Sequence
     from typing import Any
 
     from .._steps import Step
@@ -36,6 +37,28 @@ _SHARED = (
 )
 
 
+class DeletionRule:
+    def __init__(self, is_filter: bool, is_shared: bool) -> None:
+        self._is_filter = is_filter
+        self._is_shared = is_shared
+
+    def calls(self, record: Any, results: list[Any]) -> Generator[Any, list[Any], None]:
+        """Yields each record to call the step with, and is sent its results. Adds those that count to `results`."""
+        # The step may change the record in place before it drops it.
+        stand_ins = _stand_ins(record)
+        results += yield record
+        if results or stand_ins is None:
+            return
+        new_insert, old_insert, deletion = stand_ins
+        if (yield new_insert):
+            return
+        if old_insert is not None and not (yield old_insert):
+            return
+        results += [deletion] if self._is_filter else (yield deletion)
+        if results and self._is_shared:
+            raise ValueError(_SHARED)
+
+
 def delete_dropped_rows(sinks: Sequence[Sink], consumers: Consumers) -> None:
     """Replace the filters and transforms before these sinks, which apply changes."""
     for sink in sinks:
@@ -43,9 +66,12 @@ def delete_dropped_rows(sinks: Sequence[Sink], consumers: Consumers) -> None:
         while isinstance(node, Map):
             step = node.step
             # A further call would change the state of a step that has one.
-            if type(step) in (Filter, Transform, Spread) and not (node.is_hidden or step.is_stateful):
-                kind = _DeletingSpread if isinstance(step, Spread) else _DeletingTransform
-                node.step = kind(step, is_shared=not _leads_only_to(sinks, node, consumers))
+            if not (node.is_hidden or step.is_stateful or step.kind == 'batch'):
+                rule = DeletionRule(step.kind == 'filter', is_shared=not _leads_only_to(sinks, node, consumers))
+                if isinstance(step, Calls):
+                    step.deletion_rule = rule
+                elif type(step) in (Filter, Transform, Spread):
+                    node.step = (_DeletingSpread if isinstance(step, Spread) else _DeletingTransform)(step, rule)
             node = node.inputs[0]
 
 
@@ -59,11 +85,11 @@ def _leads_only_to(sinks: Sequence[Sink], node: Node, consumers: Consumers) -> b
 class _Deleting:
     """Takes the place of `step`. To the engine and the user, it has that step's name, kind and function."""
 
-    def __init__(self, step: Step, is_shared: bool) -> None:
+    def __init__(self, step: Step, rule: DeletionRule) -> None:
         vars(self).update(vars(step))
         self.kind = step.kind
         self._step = step
-        self._is_shared = is_shared
+        self._rule = rule
         self.fn: Callable[..., Any] = self._call
 
     def functions(self) -> list[Callable[..., Any]]:
@@ -73,18 +99,15 @@ class _Deleting:
         raise NotImplementedError
 
     def _results(self, record: Any) -> list[Any]:
-        # The step may change the record in place before it drops it.
-        stand_ins = _stand_ins(record)
-        results = self._own_results(record)
-        if results or stand_ins is None:
-            return results
-        new_insert, old_insert, deletion = stand_ins
-        if self._own_results(new_insert) or (old_insert is not None and not self._own_results(old_insert)):
-            return []
-        results = [deletion] if isinstance(self._step, Filter) else self._own_results(deletion)
-        if results and self._is_shared:
-            raise ValueError(_SHARED)
-        return results
+        results: list[Any] = []
+        calls = self._rule.calls(record, results)
+        record = next(calls)
+        while True:
+            found = self._own_results(record)
+            try:
+                record = calls.send(found)
+            except StopIteration:
+                return results
 
     def _own_results(self, record: Any) -> list[Any]:
         fn = self._step.fn

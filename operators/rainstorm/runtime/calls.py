@@ -169,7 +169,7 @@ class CallsOperator(Operator):
             await self._await_turn()
             # A failed attempt may have changed its records.
             given = list(map(copy_record, records)) if step.retries or len(records) > 1 else records
-            call = asyncio.ensure_future(self._call(given))
+            call = asyncio.ensure_future(self._results_of(given))
             if not (await asyncio.wait([call], timeout=step.timeout))[0]:
                 call.cancel()
             try:
@@ -193,6 +193,20 @@ class CallsOperator(Operator):
             start = max(now, self._next_start)
             self._next_start = start + 1 / self.step.rate
             await asyncio.sleep(start - now)
+
+    async def _results_of(self, records: Sequence[Any]) -> list[Any]:
+        rule = self.step.deletion_rule
+        if rule is None:
+            return await self._call(records)
+        results: list[Any] = []
+        calls = rule.calls(records[0], results)
+        record = next(calls)
+        while True:
+            found = await self._call([record])
+            try:
+                record = calls.send(found)
+            except StopIteration:
+                return results
 
     async def _call(self, records: Sequence[Any]) -> list[Any]:
         step = self.step

@@ -1,14 +1,15 @@
 /** Mirrors through the command line. `npm run soak -- mirror` adds kills and Kafka. */
 import { existsSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
-import test, { type ExecutionContext } from 'ava';
+import test from 'ava';
 import { seededRandom } from '../../../src/core/index.ts';
-import { Place, type Running } from '../../e2e/helpers/place.ts';
+import type { Running } from '../../e2e/helpers/place.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { Bank, comparable } from './bank.ts';
-import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
+import { MirrorJob, untilHoldsIn } from './mirror-job.ts';
+import { PostgresServer, postgresMissing } from './server.ts';
 
 const server = new PostgresServer();
 const [bank, ledger] = ['accounts', 'ledger'].map(
@@ -24,49 +25,8 @@ test.before(async () => {
 });
 test.after.always(() => server.remove());
 
-/** A Python file `job.py`, in which `changes` are those of `table`, and `url(name)` is another table. */
-class Job {
-  readonly place: Place;
-  readonly #t: ExecutionContext;
-  readonly #head: string;
-
-  constructor(t: ExecutionContext, table: string, { follow = true } = {}) {
-    this.#t = t;
-    this.place = new Place(t);
-    const secret = `password.file=${this.place.write('password', PASSWORD)}`;
-    this.#head = `import rainstorm
-def url(name, more=''): return f'${server.directUrl('')}{name}?${secret}{more}'
-changes = rainstorm.changes(url('${table}'), follow=${follow ? 'True' : 'False'})`;
-  }
-
-  start(body: string, ...flags: string[]): Running {
-    this.place.write('job.py', `${this.#head}\n${body}\nrainstorm.run()\n`);
-    const running = this.place.start(['run', 'job.py', ...flags]);
-    this.#t.teardown(() => running.interrupt());
-    return running;
-  }
-
-  async stop(running: Running): Promise<string> {
-    await this.place.done(this.#t, ['stop', 'job']);
-    const { code, stderr } = await running.ended;
-    this.#t.is(code, 0, stderr);
-    return oneLine(stderr);
-  }
-}
-
-/** Waits in the server until the SQL `condition` holds. */
-async function untilHolds(running: Running, condition: string): Promise<void> {
-  const ended = running.ended.then(({ stderr }) => Promise.reject(new Error(stderr)));
-  const waiting = server.sql(`DO $$ BEGIN
-    FOR turn IN 1..1200 LOOP
-      IF ${condition} THEN RETURN; END IF;
-      PERFORM pg_sleep(0.1);
-    END LOOP;
-    RAISE 'the sink has not caught up';
-  END $$`);
-  await Promise.race([waiting, ended]);
-}
-
+const untilHolds = (running: Running, condition: string) =>
+  untilHoldsIn(server, running, condition);
 const hasTable = (name: string) => `EXISTS (SELECT FROM pg_class WHERE relname = '${name}')`;
 
 function rowsOf(table: string): Promise<string[]> {
@@ -84,7 +44,7 @@ testUnless(
   postgresMissing,
   'mirrors follow every kind of change, and show only whole transactions',
   async (t) => {
-    const job = new Job(t, 'accounts');
+    const job = new MirrorJob(t, server, 'accounts');
     const sinks = [
       "url('copy')",
       `url('${bank.checked}')`,
@@ -151,7 +111,7 @@ testUnless(postgresMissing, 'a stop during the snapshot leaves the mirrors compl
   // More than the source reads ahead of a step that waits.
   await server.sql(`CREATE TABLE scans (id int PRIMARY KEY, image text);
     INSERT INTO scans SELECT id, repeat('x', 20000) FROM generate_series(1, 1500) id`);
-  const job = new Job(t, 'scans');
+  const job = new MirrorJob(t, server, 'scans');
   const [waiting, stopping] = ['waiting', 'stopping'].map((name) => job.place.path(name));
   const running = job.start(`import os, time
 @changes.transform
@@ -190,7 +150,7 @@ for (const [name, plant, sizes] of [
     const table = sizes === null ? 'cut' : 'whole';
     await server.sql(`CREATE TABLE ${table} (copies int PRIMARY KEY); INSERT INTO ${table} VALUES (1);
       CREATE TABLE ${table}_copies (n int, xid bigint DEFAULT txid_current())`);
-    const job = new Job(t, table);
+    const job = new MirrorJob(t, server, table);
     const running = job.start(`${plant}\nTARGET = '${table}_copies'${COPIES}`);
     const count = `(SELECT count(*) FROM ${table}_copies)`;
     await untilHolds(running, `${count} = 1`);
@@ -210,7 +170,7 @@ testUnless(
     await server.sql(`CREATE TABLE people (id int PRIMARY KEY, email text, boss int); INSERT INTO people VALUES (1, 'A@x');
     CREATE TABLE staff (id int PRIMARY KEY, email text CONSTRAINT short CHECK (length(email) < 5),
       boss int REFERENCES staff ON UPDATE CASCADE ON DELETE CASCADE, badge serial)`);
-    const job = new Job(t, 'people');
+    const job = new MirrorJob(t, server, 'people');
     const body = (email: string) => `
 @changes.transform
 def lower(change):
@@ -261,7 +221,7 @@ testUnless(
       (2, 'null', '{{1,2},{3,4}}', '{5}', '-0', 1.50, NULL), (3, '"null"', '{"[1]"}', '[2:2]={5}', '-Infinity', 0, NULL);
     CREATE VIEW probe_docs AS SELECT id, doc FROM probes WHERE id = 1;
     CREATE TABLE stepped (LIKE probes INCLUDING ALL)`);
-    const job = new Job(t, 'probes', { follow: false });
+    const job = new MirrorJob(t, server, 'probes', { follow: false });
     const body = (more: string) => `
 typed = rainstorm.changes(url('public.probes'), typed=True)
 rainstorm.jsonl(url('probe_docs')).to(url('copied_docs', '&keep=last&keyBy=id'))
@@ -308,7 +268,7 @@ testUnless(
   async (t) => {
     await server.sql(`CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1), (2);
     CREATE TABLE stock (id int PRIMARY KEY); INSERT INTO stock VALUES (7)`);
-    const job = new Job(t, 'items', { follow: false });
+    const job = new MirrorJob(t, server, 'items', { follow: false });
     const body = "changes.to(url('stock'), apply=True)";
     t.regex(oneLine((await job.start(body).ended).stderr), /stock is not empty.*--overwrite/);
     t.is((await job.start("changes.to(url('stock', '&again=append'), apply=True)").ended).code, 0);
@@ -335,7 +295,7 @@ testUnless(
       ['seats', ", key='guest'", /no unique index on \(guest\).*use the key \(id\)/],
       ['users', ", key='email'", /does not report the old value of the key 'email'/],
     ] as const) {
-      const { code, stderr } = await new Job(t, table).start(
+      const { code, stderr } = await new MirrorJob(t, server, table).start(
         `changes.to('out.jsonl', apply=True${options})`,
       ).ended;
       t.is(code, 2, stderr);
@@ -347,7 +307,7 @@ testUnless(
 testUnless(postgresMissing, 'a mirror lacks a generated column only by choice', async (t) => {
   await server.sql(`CREATE TABLE boxes (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (2 * id) STORED);
     INSERT INTO boxes VALUES (4); CREATE TABLE boxes_own (LIKE boxes INCLUDING ALL)`);
-  const job = new Job(t, 'boxes');
+  const job = new MirrorJob(t, server, 'boxes');
   const { code, stderr } = await job.start("changes.to(url('boxes_new'), apply=True)").ended;
   t.is(code, 1, stderr);
   t.regex(oneLine(stderr), /would lack the generated columns \(twice\).*generated=skip/);
@@ -362,7 +322,7 @@ testUnless(postgresMissing, 'a filter deletes the row whose update it drops', as
   await server.sql(`CREATE TABLE tasks (id int PRIMARY KEY, status text); CREATE TABLE tasks_open (LIKE tasks INCLUDING ALL);
     CREATE TABLE chores (LIKE tasks); ALTER TABLE chores REPLICA IDENTITY FULL; CREATE TABLE chores_open (LIKE chores);
     INSERT INTO tasks VALUES (1, 'open'), (2, 'open'), (3, 'done'); INSERT INTO chores TABLE tasks`);
-  const job = new Job(t, 'tasks');
+  const job = new MirrorJob(t, server, 'tasks');
   const running = job.start(`chores = rainstorm.changes(url('chores'), follow=True)
 for stream, name in ((changes, 'tasks_open'), (chores, 'chores_open')):
     stream.filter(lambda change: not change['after'] or change['after']['status'] == 'open')
@@ -383,7 +343,7 @@ testUnless(
   async (t) => {
     await server.sql(`CREATE TABLE files (id uuid PRIMARY KEY, data bytea); CREATE TABLE rates (id int PRIMARY KEY, data numeric(4,2), extra jsonb);
     INSERT INTO rates VALUES (1, 1.5, 'null'), (2, NULL, NULL)`);
-    const { code, stderr } = await new Job(t, 'rates', { follow: false }).start(`
+    const { code, stderr } = await new MirrorJob(t, server, 'rates', { follow: false }).start(`
 rainstorm.changes(url('files')).to(url('files_copy'), apply=True)
 changes.transform(dict)
 changes.to(url('rates_copy'), apply=True)`).ended;
@@ -410,7 +370,7 @@ testUnless(postgresMissing, 'a mirror follows wider types, and rounds nothing', 
     migrations.map((migration, i) => text(migration, `c${i}`)).join();
   await server.sql(`CREATE TABLE wider (id int PRIMARY KEY, ${listed(([type], c) => `${c} ${type}`)});
     INSERT INTO wider VALUES (1, ${listed(([, value]) => value)})`);
-  const job = new Job(t, 'wider');
+  const job = new MirrorJob(t, server, 'wider');
   const running = job.start("changes.to(url('wider_copy'), apply=True)");
   await untilHolds(running, hasTable('wider_copy'));
   await server.sql(`ALTER TABLE wider ${listed(([, , type], c) => `ALTER ${c} TYPE ${type}`)};
@@ -428,7 +388,7 @@ testUnless(
     await server.sql(`CREATE TYPE stage AS ENUM ('new'); CREATE DOMAIN stages AS stage[];
     CREATE TABLE tickets (id int PRIMARY KEY, stages stages, note int, old int);
     INSERT INTO tickets VALUES (1, '{new}', 1, 1)`);
-    const job = new Job(t, 'tickets');
+    const job = new MirrorJob(t, server, 'tickets');
     const running = job.start(
       "rainstorm.sql('SELECT stages[1] AS stage, sum(id) AS n FROM t GROUP BY 1', t=changes).to(url('stage_sums'))",
     );
@@ -460,7 +420,7 @@ testUnless(postgresMissing, 'a query fails if a column that it reads is altered'
   const failsAfter = async (table: string, body: string, ...migrations: string[]) => {
     await server.sql(`CREATE TABLE ${table} (id int PRIMARY KEY, n int, note text);
       INSERT INTO ${table} VALUES (1, 5)`);
-    const job = new Job(t, table);
+    const job = new MirrorJob(t, server, table);
     const running = job.start(body);
     for (const [i, migration] of migrations.entries()) {
       await job.place.untilLines(i + 1);
@@ -496,7 +456,7 @@ testUnless(
     CREATE TABLE queue (id int PRIMARY KEY DEFERRABLE); ALTER TABLE queue REPLICA IDENTITY FULL`);
     const query = (keys = ''): string =>
       `rainstorm.sql("SELECT list(id ORDER BY id) AS ids FROM t WHERE size = 'big'", t=changes${keys}).to('out.txt')`;
-    const job = new Job(t, 'bins');
+    const job = new MirrorJob(t, server, 'bins');
     const running = job.start(query());
     await job.place.untilLines(1);
     await server.sql(`UPDATE bins SET id = 9 WHERE id = 1; DELETE FROM bins WHERE id = 2;
@@ -508,8 +468,8 @@ testUnless(
       ['1,2', '3,9'],
     );
     const [hidden, deferrable] = await Promise.all([
-      new Job(t, 'bins').start(query(", keys={'t': 'id'}")).ended,
-      new Job(t, 'queue').start(query()).ended,
+      new MirrorJob(t, server, 'bins').start(query(", keys={'t': 'id'}")).ended,
+      new MirrorJob(t, server, 'queue').start(query()).ended,
     ]);
     t.regex(hidden.stderr, /does not report the old value of the key id/);
     t.regex(deferrable.stderr, /the key of t is deferrable/);

@@ -89,6 +89,10 @@ class MirrorTest(unittest.TestCase):
         for changes in (CLOSED, debezium):
             self.assertEqual(self.mirror(f'changes.filter({IS_OPEN})', changes), ('', '{"id": 2, "open": true}\n'))
 
+    def test_so_is_one_whose_update_a_concurrent_filter_drops(self) -> None:
+        steps = f'changes.filter({IS_OPEN}, concurrency=2)'
+        self.assertEqual(self.mirror(steps, CLOSED), ('', '{"id": 2, "open": true}\n'))
+
     def test_a_transform_that_drops_an_update_converts_the_key_of_the_deletion(self) -> None:
         for keyword in ('return', 'yield'):
             self.assertEqual(self.mirror(CONVERTING.format(keyword), CLOSED), ('', '{"id": 20, "open": true}\n'))
