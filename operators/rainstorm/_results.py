@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from ._bytecode import kept_bytecode
 from ._rows import Row
-from ._warnings import warn
 from .formats.json_text import FLAT, MISWRITTEN, encode
 from .formats.record import Record
 
@@ -20,7 +19,6 @@ if TYPE_CHECKING:
 
 # The end of a key that may have been a number, a boolean or None before it was encoded.
 CONVERTED_KEY = r':(?<=[\del]":)(?:(?<=\d":)|(?<="true":)|(?<="null":)|(?<="false":))'
-SHOWN_LENGTH = 200
 DICTIONARIES = frozenset((dict, Record))
 
 
@@ -57,7 +55,8 @@ def plain_lines(results: Sequence[Any], has_rows: bool) -> bytes | None:
 
 
 def typed_lines_of(
-    results: Sequence[Any], has_rows: bool, failed: Callable[[Exception, Any], None], keeps_infinity: bool = False
+    results: Sequence[Any], has_rows: bool, failed: Callable[[Exception, Any], None], keeps_infinity: bool = False,
+    keeps_nan: bool = False,
 ) -> list[tuple[int, bytes, str]]:
     """Like `lines_of`, in runs that also have the JSON text of their field types."""
     if not results:
@@ -73,7 +72,7 @@ def typed_lines_of(
         return runs
     from .formats.non_finite import with_names
 
-    return typed_lines_of([with_names(one, False) if id(one) in non_finite else one for one in results], has_rows, failed)
+    return typed_lines_of([with_names(one, keeps_nan) if id(one) in non_finite else one for one in results], has_rows, failed)
 
 
 def lines_of(
@@ -82,7 +81,7 @@ def lines_of(
     """How many results there are, and their lines; those without a form in JSON go to `failed`.
 
     `has_rows`: there may be rows inside, which `encode` takes for lists.
-    `non_finite` collects the ids of the results with NaN or an infinity, in place of a warning.
+    `non_finite` collects the ids of the results with NaN or an infinity, which JSON gets as null.
     """
     if not results:
         return 0, b''
@@ -104,9 +103,6 @@ def lines_of(
             writer.has_non_finite = False
             if text and non_finite is not None:
                 non_finite.add(id(result))
-            elif text:
-                warn('non-finite result', 'a result contains NaN or infinity, which JSON cannot represent, so it was '
-                     f'written as null; check the input for missing numbers. First such result: {text[:SHOWN_LENGTH]}')
     return len(lines), b''.join(lines)
 
 

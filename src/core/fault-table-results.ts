@@ -37,6 +37,11 @@ export const resultFaults = {
     exit: 1,
     says: "cannot append to {destination}: a result has the field '{field}', which its header lacks, and a HyDFS file cannot be rewritten; to leave the field out, set `columns: [{columns}]` in the sink, or choose another output file; then start over with --restart",
   },
+  RESULT_MISFIT: {
+    domain: 'user',
+    exit: 1,
+    says: '{problem}, so the file was not written; declare a type that holds it and run the job again, with --restart if it has finished, or write a folder of parts, where such a result is a dead letter',
+  },
   RESULT_COLUMNS_TOO_MANY: {
     domain: 'user',
     exit: 1,

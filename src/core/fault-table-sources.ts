@@ -20,7 +20,7 @@ export const sourceFaults = {
   SOURCE_UNITS_DIFFER: {
     domain: 'user',
     exit: 2,
-    says: "the column '{column}' is {units}, so the output would mix their units; read the sources with typed=True, or leave the column out with `columns`",
+    says: "the column '{column}' is {units}, so the job would mix their units; read the sources with typed=True, or leave the column out with `columns`",
   },
   PARQUET_UNITS_DIFFER: {
     domain: 'user',

@@ -23,7 +23,7 @@ test('a union that would write counts of two units is refused', async (t) => {
   t.regex(stderr.replace(/\s+/g, ' '), /duration\(s\) in s.parquet, but duration\(ms\) in ms/);
 });
 
-test('typed sources agree on the unit, and a step is warned about counts', async (t) => {
+test('typed sources agree on the unit, and no step gets counts of both', async (t) => {
   const typed = await placeWith(t, ', typed=True');
   await typed.done(t, RUN);
   t.deepEqual(
@@ -31,7 +31,21 @@ test('typed sources agree on the unit, and a step is warned about counts', async
     [90, 1.5],
   );
   const stepped = await placeWith(t, '', 'rows.transform(lambda row: row)');
-  t.regex((await stepped.done(t, RUN)).replace(/\s+/g, ' '), /the steps get counts of each unit/);
+  const { code, stderr } = await stepped.run(RUN);
+  t.is(code, 2);
+  t.regex(stderr, /SOURCE_UNITS_DIFFER/);
+});
+
+test('a step may convert the counts of one source before the union', async (t) => {
+  const place = await placeWith(t, '');
+  place.write(
+    'job.py',
+    `import rainstorm
+seconds = rainstorm.jsonl('s.parquet').transform(lambda row: {'d': 1000 * row['d']})
+rainstorm.union(seconds, rainstorm.jsonl('ms.parquet')).transform(lambda row: row['d']).run()`,
+  );
+  t.notRegex(await place.done(t, RUN), /warning/);
+  t.deepEqual(place.lines().toSorted(), ['1500', '90000']);
 });
 
 test('a query over durations gets no advice about steps', async (t) => {

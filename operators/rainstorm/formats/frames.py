@@ -6,7 +6,6 @@ has a form that it reads the same way. For any other text there is no frame, and
 
 from __future__ import annotations
 
-from .._warnings import warn
 from . import cells
 from .columns import Long, are_strays, kinds_of
 from .record import Record
@@ -228,8 +227,8 @@ def _with_index_columns(frame: Any) -> Any:
 def _values_of_polars(column: Any) -> list[Any]:
     is_fine = getattr(column.dtype, 'time_unit', None) == 'ns' or str(column.dtype) == 'Time'
     if is_fine and (column.to_physical() % 1000 != 0).any():
-        warn(f'nanoseconds in {column.name}', f'the column {column.name!r} loses its nanoseconds, because Polars '
-             'converts times to microseconds; to keep them, return the frame with to_pandas(), or the column as text')
+        raise ValueError(f'the column {column.name!r} has nanoseconds, which Polars cannot convert to Python; '
+                         'return the frame with to_pandas(), or cast the column to text or to microseconds')
     return list((column.fill_nan(None) if column.dtype.is_float() else column).to_list())
 
 

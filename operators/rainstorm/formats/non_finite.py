@@ -26,16 +26,18 @@ class NamedDecimal(NamedFloat):
 MISWRITTEN.update((NamedFloat, NamedDecimal))  # the fast encoder would not report their types
 
 
-def with_names(value: Any, is_mirrored: bool) -> Any:
-    """A copy of `value` with its infinities by name. A mirror also keeps NaN, and the scale of each decimal."""
+def with_names(value: Any, keeps_nan: bool = True, keeps_scale: bool = False) -> Any:
+    """A copy of `value` with its infinities by name. `keeps_scale` also spells each decimal with its trailing zeros."""
     if isinstance(value, Row):
         value = dict(zip(value._names, value))
     if isinstance(value, Mapping):
-        return {name: with_names(item, is_mirrored) for name, item in value.items()}
+        return {name: with_names(item, keeps_nan, keeps_scale) for name, item in value.items()}
     if type(value) in (list, tuple):
-        return [with_names(item, is_mirrored) for item in value]
-    if isinstance(value, Decimal) and (is_mirrored or value.is_infinite()):
+        return [with_names(item, keeps_nan, keeps_scale) for item in value]
+    if isinstance(value, Decimal) and (keeps_scale or value.is_infinite() or (keeps_nan and value.is_nan())):
         return NamedDecimal(format(value, 'f'))
     if isinstance(value, float) and not isfinite(value) and not isinstance(value, Numeral):
-        return NamedFloat(Decimal(value)) if is_mirrored or not isnan(value) else value
+        if not isnan(value):
+            return NamedFloat(Decimal(value))
+        return NamedFloat('NaN') if keeps_nan else value
     return value

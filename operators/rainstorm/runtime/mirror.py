@@ -206,7 +206,7 @@ class Mirror(Transactions):
         if self._is_typed:
             from ..formats.non_finite import with_names
 
-            change = with_names(change, True)
+            change = with_names(change, keeps_scale=True)
         if op == 'truncate':
             return [self._truncation(change)]
         if self._is_keyless:

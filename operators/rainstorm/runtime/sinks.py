@@ -113,7 +113,9 @@ class LineSink(Operator):
     def _encode(self, records: Sequence[Any], failed: Failed) -> list[Run]:
         """The lines of records."""
         if self.is_typed:
-            return typed_lines_of(records, self.has_rows, failed, self.keeps_infinity)
+            # A sink with loose types, such as SQLite, would store NaN as text.
+            keeps_nan = all(traits.types != 'loose' for traits in self.connectors.values())
+            return typed_lines_of(records, self.has_rows, failed, self.keeps_infinity, keeps_nan)
         return [(*lines_of(records, self.has_rows, failed), '')]
 
     def _runs(self, records: Sequence[Any], failed: Failed) -> list[Run]:

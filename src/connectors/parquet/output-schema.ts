@@ -1,7 +1,7 @@
 /**
  * Decides the columns of a Parquet file from all of its rows, so that no field is dropped and no value is rounded. A
- * column gets the type that it has in earlier files, or that the sink declares in `types`, if that holds each of its
- * values. Otherwise it gets the inferred type.
+ * column gets the type that it has in earlier files, or that the sink declares in `types`. Otherwise it gets the
+ * inferred type. A single file with a value that does not fit its declared type is not written.
  *
  * Where several files must agree, the caller leaves out the rows that `misfit` names, so a fixed type always holds.
  * The exception is an inferred type that can widen (`wider-types.ts`).
@@ -49,8 +49,6 @@ interface Column {
   fixed: FixedType | null;
   canWiden: boolean;
   readonly largeIntegers: Set<string>;
-  /** The first value that `fixed` cannot hold. */
-  misfit: Field | null;
   isSeen: boolean;
 }
 
@@ -117,16 +115,16 @@ export class OutputSchema {
     return null;
   }
 
-  /** @throws RESULT_COLUMNS_TOO_MANY */
+  /** @throws RESULT_COLUMNS_TOO_MANY, RESULT_MISFIT */
   add(row: Row): void {
     this.#hasRows = true;
     for (const [name, field] of row) {
       const column = this.#column(name);
       column.isSeen = true;
       if (!this.#isOnlyFile) this.#widen(name, column, field);
-      if (column.fixed === null || this.#isOnlyFile) column.inference.add(field);
-      if (column.fixed === null || !this.#isOnlyFile) continue;
-      if (cellOf(column.fixed.column, field) === undefined) column.misfit ??= field;
+      if (column.fixed === null) column.inference.add(field);
+      else if (this.#isOnlyFile && cellOf(column.fixed.column, field) === undefined)
+        throw fault('RESULT_MISFIT', { problem: misfitOf(name, column.fixed.column.type, field) });
     }
   }
 
@@ -143,14 +141,14 @@ export class OutputSchema {
     const usesSourceTypes =
       !this.#hasRows && [...this.#columns.keys()].every((name) => this.#sourceTypes.has(name));
     return Array.from(this.#columns, ([name, column]) => {
-      const { fixed, misfit, inference, canWiden } = column;
+      const { fixed, inference, canWiden } = column;
       const given =
         usesSourceTypes && fixed === null && this.#isOnlyFile && this.#sourceTypes.get(name);
       if (given) {
         const type = formatType(typeWithoutValues(storedType(given).type));
         return { name, type, isInferred: false };
       }
-      const isFixed = fixed !== null && misfit === null;
+      const isFixed = fixed !== null;
       const type = formatType(isFixed ? fixed.column.type : inference.type);
       // Inferred text would refuse the numbers of later files.
       const isInferred = isFixed ? fixed.isInferred : !inference.hasWideDecimals;
@@ -170,15 +168,10 @@ export class OutputSchema {
   warnings(): Map<string, string> {
     const warnings = new Map<string, string>();
     for (const { name, type } of this.columns) {
-      const { fixed, misfit, inference } = this.#column(name);
+      const { fixed, inference } = this.#column(name);
+      if (fixed !== null) continue;
       const written = `the Parquet column '${name}' was written as`;
-      if (fixed !== null) {
-        if (misfit === null) continue;
-        warnings.set(
-          name,
-          `${misfitOf(name, fixed.column.type, misfit)}, so it was written as ${type}`,
-        );
-      } else if (inference.hasWideDecimals) {
+      if (inference.hasWideDecimals) {
         warnings.set(
           name,
           `${written} ${type}, because few readers take decimals of over 38 digits`,
@@ -241,7 +234,6 @@ export class OutputSchema {
       fixed: this.#fixed.get(name) ?? null,
       canWiden: true,
       largeIntegers: new Set<string>(),
-      misfit: null,
       isSeen: false,
     };
     this.#columns.set(name, column);

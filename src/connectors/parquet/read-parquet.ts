@@ -107,12 +107,6 @@ export class ParquetRows {
     );
   }
 
-  /** The fields that hold the ordinals of pandas periods. */
-  get periods(): string[] {
-    const { types } = this;
-    return writerMetadata(this.#metadata).periods.filter((name) => types[name] === 'int64');
-  }
-
   /** The integer columns that a later object of the same sink may turn into doubles. */
   get widening(): readonly string[] {
     return writerMetadata(this.#metadata).widening;

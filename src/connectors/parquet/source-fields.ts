@@ -7,6 +7,7 @@ import type { ColumnCursor } from './column-cursor.ts';
 import { type Conversion, conversionsOf, type FolderTypes } from './folder-types.ts';
 import { hyparquet } from './hyparquet.ts';
 import { appendAscii, logicalTypeOf } from './json-values.ts';
+import { periodConversion } from './periods.ts';
 import { type FileField, fileFields } from './row-writer.ts';
 import { type JsonLeaf, NO_METADATA, type RangeIndex, writerMetadata } from './writer-metadata.ts';
 
@@ -46,7 +47,7 @@ export function sourceFields(
   choice: FieldChoice,
   fileName: string,
 ): SourceField[] {
-  const { leaves, indexes, zones, jsonAsText } = choice.ignoresMetadata
+  const { leaves, indexes, zones, jsonAsText, periods } = choice.ignoresMetadata
     ? NO_METADATA
     : writerMetadata(file);
   const schema = hyparquet().parquetSchema(file);
@@ -56,7 +57,14 @@ export function sourceFields(
   const own = fieldsWith();
   const conversions = new Map<number, Conversion>();
   for (const { name, cursors, reader } of own) {
-    const found = conversionsOf(choice, { file: fileName, name, type: reader().type });
+    const { type } = reader();
+    const frequency = periods.get(name);
+    // The source's own type counts, as it does for every file of a folder.
+    const isPeriod =
+      frequency !== undefined && type.kind === 'int64' && choice.types?.[name] !== 'int64';
+    const found = isPeriod
+      ? [periodConversion(frequency)]
+      : conversionsOf(choice, { file: fileName, name, type });
     for (const [i, conversion] of found.entries()) {
       if (conversion !== null) conversions.set(cursors[i].number, conversion);
     }

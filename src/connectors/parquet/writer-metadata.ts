@@ -36,8 +36,8 @@ export interface WriterMetadata {
   readonly indexes: readonly RangeIndex[];
   /** By field name. fastparquet writes no Arrow schema. */
   readonly zones: ReadonlyMap<string, string>;
-  /** The fields that hold the ordinals of pandas periods. */
-  readonly periods: readonly string[];
+  /** The frequency of each field that holds the ordinals of pandas periods. */
+  readonly periods: ReadonlyMap<string, string>;
   readonly widening: readonly string[];
   readonly largeIntegers: ReadonlyMap<string, readonly string[]>;
   readonly jsonAsText: readonly JsonLeaf[];
@@ -47,7 +47,7 @@ export const NO_METADATA: WriterMetadata = {
   leaves: [],
   indexes: [],
   zones: new Map(),
-  periods: [],
+  periods: new Map(),
   widening: [],
   largeIntegers: new Map(),
   jsonAsText: [],
@@ -77,6 +77,7 @@ export function writerMetadata(file: FileMetaData): WriterMetadata {
   });
   const zones = matching(pandas?.columns, zoned);
   const period = z.object({ name: z.string(), numpy_type: z.string().startsWith('period[') });
+  const periods = matching(pandas?.columns, period);
   const columnPaths = z.object({ name: z.string(), paths: z.array(z.string()) });
   const jsonLeaf = z.object({ name: z.string(), path: z.string(), index: z.int() });
   const large = matching(stored(LARGE_INTEGERS_KEY, JSON.parse), columnPaths);
@@ -84,7 +85,9 @@ export function writerMetadata(file: FileMetaData): WriterMetadata {
     leaves: leaves.length === columns ? leaves : [],
     indexes,
     zones: new Map(zones.map(({ name, metadata }) => [name, metadata.timezone])),
-    periods: matching(pandas?.columns, period).map(({ name }) => name),
+    periods: new Map(
+      periods.map(({ name, numpy_type: type }) => [name, type.slice('period['.length, -1)]),
+    ),
     widening: matching(stored(WIDENING_KEY, JSON.parse), z.string()),
     largeIntegers: new Map(large.map(({ name, paths }) => [name, paths])),
     jsonAsText: matching(stored(JSON_AS_TEXT_KEY, JSON.parse), jsonLeaf),

@@ -3,7 +3,8 @@
  * may write at once, without a lock.
  *
  * 1. Before a query changes its columns, it adopts those that other jobs have written, as a new run does. Other writers
- *    keep their own, because they cannot widen to text, and would reject results instead.
+ *    keep their own, because they cannot widen to text, and would reject results instead. But no writer gives a column a
+ *    type that conflicts with another job's.
  * 2. After a job has stored parts with changed columns, or in a new first partition, it checks that the first file shows
  *    the columns of all jobs. Each job writes before it lists, so one of any two sees the parts of the other.
  * 3. The first batch of an attempt is always checked, because a crash may have skipped (2).
@@ -60,6 +61,20 @@ export class FolderSchema {
     const others = await this.#columnsOf((await this.#list()).others);
     const inferred = others.filter(({ name }) => !Object.hasOwn(spec.types ?? {}, name));
     return commonColumns([...own, ...inferred]);
+  }
+
+  /** The columns of other jobs that conflict with those that this job is about to add or change (1). */
+  async conflictsWith(own: Columns, now: Columns): Promise<Columns> {
+    const declared = this.#context.spec.types ?? {};
+    const changed = now.filter(
+      ({ name, type }) =>
+        !Object.hasOwn(declared, name) && own.find((its) => its.name === name)?.type !== type,
+    );
+    if (changed.length === 0) return [];
+    const others = await this.#columnsOf((await this.#list()).others);
+    return others.filter((other) =>
+      changed.some((column) => column.name === other.name && areInConflict(column, other)),
+    );
   }
 
   /** Shows readers the columns `now` before any part has them. */

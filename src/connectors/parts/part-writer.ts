@@ -21,6 +21,7 @@ import { compress } from '../results/compress.ts';
 import { encodeRows, resultEncoder } from '../results/result-encoder.ts';
 import type { Chunks } from '../results/whole-lines.ts';
 import { RowReader } from '../types/row.ts';
+import { commonColumns } from './common-columns.ts';
 import type { EarlierParts } from './earlier-parts.ts';
 import { areSame, FolderSchema } from './folder-schema.ts';
 import { withJsonAsText } from './json-as-text.ts';
@@ -126,6 +127,12 @@ export class PartWriter implements Destination {
       const shared = await this.#folderSchema.adopt(own);
       const wider = areSame(own, shared) ? schema : await this.#findSchema(shared, results);
       if (!Array.isArray(wider)) [earlier, schema] = [shared, wider];
+    }
+    const conflicts = await this.#folderSchema.conflictsWith(earlier, schema.columns);
+    if (conflicts.length > 0) {
+      earlier = commonColumns([...conflicts, ...earlier]);
+      schema = await this.#findSchema(earlier, results);
+      if (Array.isArray(schema)) return schema;
     }
     const columns = await withJsonAsText(
       this.#store,

@@ -111,8 +111,10 @@ export function mapLeaves(type: DataType, replace: (leaf: DataType) => DataType)
 }
 
 /** A reported type, with what only the source knows: a decimal's precision, a unit, or that a dictionary is a map. */
-export function refined(reported: DataType, source: DataType): DataType {
+export function refined(reported: DataType, source: DataType, isCopied = false): DataType {
   if (reported.kind === 'null') return source;
+  // Python reports NaN and infinity as doubles, also in a record that no step has changed.
+  if (isCopied && reported.kind === 'double' && source.kind === 'float') return source;
   if (reported.kind === 'decimal' && source.kind === 'decimal') {
     // Only a query reports a precision, which may have widened since its first plan.
     const hasWidened = (reported.precision ?? 0) > (source.precision ?? Infinity);
@@ -120,19 +122,23 @@ export function refined(reported: DataType, source: DataType): DataType {
   }
   if (source.kind === `${reported.kind}_ns`) return source;
   if (reported.kind === 'list' && source.kind === 'list') {
-    return { kind: 'list', item: refined(reported.item, source.item) };
+    return { kind: 'list', item: refined(reported.item, source.item, isCopied) };
   }
   if (reported.kind !== 'struct') return reported;
   if (source.kind === 'map') {
     const [first = UNKNOWN, ...others] = reported.fields.values();
     const isUniform = others.every(({ kind }) => kind === first.kind);
     if (!isUniform) return reported;
-    return { kind: 'map', key: unambiguous(source.key), value: refined(first, source.value) };
+    return {
+      kind: 'map',
+      key: unambiguous(source.key),
+      value: refined(first, source.value, isCopied),
+    };
   }
   if (source.kind !== 'struct') return reported;
   const fields = new Map(source.fields);
   for (const [name, type] of reported.fields) {
-    fields.set(name, refined(type, source.fields.get(name) ?? UNKNOWN));
+    fields.set(name, refined(type, source.fields.get(name) ?? UNKNOWN, isCopied));
   }
   return { kind: 'struct', fields };
 }

@@ -124,7 +124,7 @@ const PASSES: readonly Pass[] = [
   reading(checkWhatIsRead),
   completeSinks,
   checkOutputs,
-  reading(({ spec, job }) => checkUnits(spec, bundledOf(spec, job.commands))),
+  reading(checkUnitsOfSources),
   reading(({ spec, job }) => withSourceTypes(spec, bundledOf(spec, job.commands))),
   reading(checkNamedFields),
   reading(({ spec, input }) => ({ spec: withSharedCommits({ id: input.id, spec }) })),
@@ -266,6 +266,11 @@ async function checkLines({ spec, readers, input }: Reading): Promise<Partial<Dr
 
 function checkOutputs({ spec }: Draft): Change {
   checkTextOptions(spec);
+  return {};
+}
+
+function checkUnitsOfSources({ spec, job }: Reading): Change {
+  checkUnits(spec, bundledOf(spec, job.commands));
   return {};
 }
 

@@ -41,7 +41,6 @@ import { warnOfLaterDecimals } from './source-decimals.ts';
 import { checkFieldOptions } from './source-fields.ts';
 import {
   aboutEncoding,
-  aboutPeriods,
   asWarning,
   LINE_ENDS,
   nameOf,
@@ -213,10 +212,7 @@ function resolveFromFirstFile(
     const allowsDocuments = !options.isStream && source.format === 'lines';
     const wantsBytes = allowsDocuments && source.encoding === 'bytes';
     const parquet = wantsBytes ? null : await sample.parquetFields();
-    if (parquet !== null) {
-      const note = aboutPeriods(source, parquet.periods);
-      return { source: asParquet(source), note, types: parquet.types };
-    }
+    if (parquet !== null) return { source: asParquet(source), note: null, types: parquet.types };
     const refusesImages = source.format !== 'lines' || isQueried(options);
     if (!wantsBytes)
       await sample.checkText({ source: nameOf(source), allowsDocuments, refusesImages });

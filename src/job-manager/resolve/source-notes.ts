@@ -28,13 +28,6 @@ export function quotedLine(line: string): string {
   return JSON.stringify(truncate(line, SHOWN_CHARS_MAX));
 }
 
-/** Warns of the Parquet columns `names`, which hold pandas periods. */
-export function aboutPeriods(source: SourceSpec, names: readonly string[]): string | null {
-  if (names.length === 0) return null;
-  const listed = names.map((name) => `'${name}'`).join(', ');
-  return `warning: the pandas periods in ${listed} of ${nameOf(source)} are read as integers that count from 1970; convert them with to_timestamp() or astype(str) before you write the file`;
-}
-
 export function aboutEncoding(encoding: string, text: Uint8Array): string[] {
   if (encoding !== 'utf-8') return [`encoding ${encoding}`];
   if (isWholeUtf8(text)) return [];

@@ -171,7 +171,7 @@ export class SourceSample {
    * The fields that are read from a Parquet file; null for any other file.
    * @throws PARQUET_UNREADABLE, PARQUET_NOT_SEEKABLE
    */
-  async parquetFields(): Promise<Pick<ParquetRows, 'types' | 'periods' | 'total'> | null> {
+  async parquetFields(): Promise<Pick<ParquetRows, 'types' | 'total'> | null> {
     const input = this.#input;
     if (!(await isParquetInput(input))) return null;
     const { follow, hasCommitLog, columns } = this.#source;

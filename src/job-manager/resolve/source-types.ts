@@ -28,8 +28,8 @@ import {
 const SOURCE_TYPES_MAX = 2000;
 const HEX = 'binary(hex)';
 /** The Python steps and bundled operators that pass records on unchanged. */
-const KEEPING_STEPS = ['filter', 'timed', 'union', 'unique'];
-const KEEPING_OPERATORS: readonly unknown[] = ['identity', 'filter'];
+export const KEEPING_STEPS = ['filter', 'timed', 'union', 'unique'];
+export const KEEPING_OPERATORS: readonly unknown[] = ['identity', 'filter'];
 const WIDER: Partial<Record<DataType['kind'], DataType>> = {
   int8: { kind: 'int64' },
   int16: { kind: 'int64' },

@@ -39,6 +39,17 @@ export function changedSink(stored: SinkSpec, planned: SinkSpec): string | null 
   return setting && `the sink ${stored.file} would change (${setting})`;
 }
 
+/** The stored sink with the settings of the edited one, of which `changedSink` approves. */
+export function editedSink(stored: SinkSpec, planned: SinkSpec): SinkSpec {
+  const edited = withEditedOptions(stored, planned);
+  return isRewritten(stored) ? { ...edited, types: planned.types } : edited;
+}
+
+/** A single Parquet file is written from all results each time, so its declared types may change. */
+function isRewritten({ format, connector }: SinkSpec): boolean {
+  return format === 'parquet' && connector === undefined;
+}
+
 export function withEditedOptions<Spec extends Endpoint>(
   stored: Spec,
   { connector }: Endpoint,
@@ -85,7 +96,7 @@ function fixedSetting(stored: SinkSpec, planned: SinkSpec): string | null {
     keep: sink.keep,
     key: sink.keyBy.join(', '),
     columns: sink.columns.join(', '),
-    types: sink.types,
+    types: isRewritten(stored) ? undefined : sink.types,
     spreadsheet: sink.spreadsheet,
     header: stored.header?.newFields === 'fail' ? sink.header?.columns.join(', ') : undefined,
   });

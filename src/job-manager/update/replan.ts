@@ -36,8 +36,8 @@ import {
   changedConnection,
   changedSink,
   changedSource,
+  editedSink,
   editedSource,
-  withEditedOptions,
 } from './endpoint-options.ts';
 import { type Origins, originsOf } from './endpoint-origins.ts';
 import { changedEventTime } from './first-event-time.ts';
@@ -133,7 +133,7 @@ export async function replan(
     misfits.push(
       changedSink(hasEditedQuery ? { ...output.sink, header: undefined } : output.sink, edited),
     );
-    return withEditedOptions(output.sink, edited);
+    return editedSink(output.sink, edited);
   });
   const sources = texts.sources.map((source, i) => {
     const edited = planned.sources[origins.sources.indexOf(i)];

@@ -166,9 +166,9 @@ testUnless(toolsMissing, 'a folder whose units differ keeps its durations', asyn
   };
   const plain = await copy('plain', '');
   t.is(plain.code, 0);
-  t.regex(plain.stderr, /pandas periods in 'month'/);
   t.is((await copy('typed', ", typed=True, columns=['wait']")).code, 0);
   await place.done(t, place.job({ sources: ['plain.parquet', 'typed.parquet'], stages: [same] }));
+  t.regex(place.text(), /"month":"2020-01"/);
   const waits = place.lines().map((line) => Number(/"wait":(\d+)/.exec(line)?.[1]));
   t.deepEqual(waits.toSorted(), [2_000_000, 2_000_000, 3_500_000, 3_500_000]);
   const { stdout } = await place.run(['sql', "SELECT sum(epoch_ms(wait)) AS ms FROM 'waits'"]);

@@ -120,7 +120,6 @@ const CASES: readonly Case[] = [
   ['"23:59:59.5"', 'null', 'time', 'time64[us]', 'TIME', '23:59:59.500000', null],
   ['"/wAK"', 'null', 'binary', 'binary', 'BLOB', 'ff000a', null],
   ['"2024-02-29"', '1.10', 'string', 'string', 'VARCHAR', '2024-02-29', '1.10'],
-  ['1.25', '1.255', 'decimal(9,2)', 'double', 'DOUBLE', '1.25', '1.255'],
   ['""', '"7"', 'int16', 'int16', 'SMALLINT', null, '7'],
 ];
 
@@ -153,8 +152,9 @@ testUnless(toolsMissing, 'each Parquet column gets a type that holds its values'
   );
   t.deepEqual(await write(typed, [line(0), line(1)], { types }), [
     "the Parquet column 'c15' was written as JSON, because no other type holds all of its values",
-    "the value 1.255 does not fit the Parquet column 'c22' of type decimal(9,2), so it was written as double",
   ]);
+  const misfit = write(late, ['{"n":1.25}', '{"n":1.255}'], { types: { n: 'decimal(9,2)' } });
+  await t.throwsAsync(misfit, { code: 'RESULT_MISFIT', message: /the value 1.255 does not fit/ });
   // The long text ends the first row group.
   const long = JSON.stringify({ n: 1, text: 'x'.repeat(8 * 1024 * 1024) });
   await write(late, [long, long, '{"n":0.5,"__proto__":"late","none":null}']);

@@ -78,17 +78,18 @@ test('a new attempt restores the schema that was deleted with the first partitio
   t.deepEqual(await shownTypes(job), { id: 'int64', late: 'string' });
 });
 
-test('a Python job keeps its rows, and warns if its type conflicts with that of another job', async (t) => {
-  for (const [first, second, count] of [
-    [true, 7, 1],
-    [2 ** 60, 2.5, 1],
-    [7, 2.5, 0],
+test("a Python job's row is rejected if its type conflicts with that of another job", async (t) => {
+  for (const [first, second, fits] of [
+    [true, 7, false],
+    [2 ** 60, 2.5, false],
+    [7, 2.5, true],
   ] as const) {
     const [one, other] = await twoJobs('Python');
     await one.append([{ x: first }], {});
-    await other.append([{ x: second }], {});
-    t.deepEqual(await one.rows(), [{ x: first }, { x: second }]);
-    t.is(conflicts(other).length, count);
+    const kept = await other.append([{ x: second }], {});
+    t.deepEqual(kept, fits ? [{ x: second }] : []);
+    t.deepEqual(await one.rows(), [{ x: first }, ...kept]);
+    t.deepEqual(conflicts(other), []);
   }
 });
 

@@ -174,6 +174,22 @@ testUnless(postgresMissing, 'a large numeric takes no digits from other rows', a
   t.regex(stderr, /cast the column in the query, as in both_::DOUBLE/);
 });
 
+testUnless(postgresMissing, 'PIVOT does not round a numeric', async (t) => {
+  const { place, url } = placeOf(t);
+  await server.sql(`CREATE TABLE shares (k text, short numeric, long numeric);
+    INSERT INTO shares VALUES ('a', 1.5, 0.1234567890123456789012345)`);
+  const pivot = (column: string) =>
+    place.run([
+      'sql',
+      `FROM (SELECT k, ${column} AS v FROM '${url('shares')}') PIVOT (max(v) FOR k IN ('a'))`,
+    ]);
+  t.regex((await pivot('short')).stdout, /^\{"a":1\.50*\}\n$/);
+  const { code, stdout, stderr } = await pivot('long');
+  t.not(code, 0);
+  t.notRegex(stdout, /0\.1234/);
+  t.regex(stderr, /more than 20 decimal places/);
+});
+
 /** Follows a new table into a file of changes, while a large amount comes and goes. */
 async function totalsWith(t: ExecutionContext, table: string, large: string, joined = '') {
   const { place, url } = placeOf(t);

@@ -2,7 +2,6 @@
 
 import json
 import unittest
-from unittest import mock
 
 import numpy
 import pandas
@@ -50,11 +49,11 @@ class Scalars(unittest.TestCase):
         wanted = ['timestamp_ns', 'list<date>', 'duration', 'binary(utf8)', 'timestamptz', 'duration']
         self.assertEqual(json.loads(types), dict(zip(record, wanted)))
 
-    def test_nanoseconds_that_polars_drops_are_reported(self):
+    def test_nanoseconds_that_polars_would_drop_fail_their_records(self):
         frame = polars.DataFrame({'whole': [1000], 'fine': [1001]}).cast(polars.Datetime('ns'))
-        with mock.patch.object(frames, 'warn') as warn:
+        with self.assertRaisesRegex(ValueError, "'fine' has nanoseconds"):
             frames.records_of(frame)
-        self.assertEqual([call.args[0] for call in warn.call_args_list], ['nanoseconds in fine'])
+        self.assertEqual(len(frames.records_of(frame.select('whole'))), 1)
 
 
 if __name__ == '__main__':

@@ -6,7 +6,6 @@ from datetime import date, timedelta
 from importlib import import_module
 from importlib.util import find_spec
 from types import SimpleNamespace
-from unittest import mock
 
 from formats.test_values import written
 from rainstorm.state.key_text import text_of_key
@@ -98,10 +97,8 @@ class NumPy(unittest.TestCase):
                 name = form.strip('"')
                 self.assertEqual(written({value: 1}), ([f'{{"{name}": 1}}'], []))
 
-    def test_nan_is_null_with_a_warning(self):
-        with mock.patch('rainstorm._results.warn') as warn:
-            self.assertEqual(written({'mean': numpy.float32('nan')}), (['{"mean": null}'], []))
-        warn.assert_called_once()
+    def test_nan_is_null(self):
+        self.assertEqual(written({'mean': numpy.float32('nan')}), (['{"mean": null}'], []))
 
     def test_a_key_is_grouped_with_the_equal_python_value(self):
         self.assertIs(canonical(numpy.float32('nan')), NAN)

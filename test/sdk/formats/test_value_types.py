@@ -39,6 +39,12 @@ class ValueTypes(unittest.TestCase):
         named = b'{"x": "-Infinity", "y": ["Infinity"]}\n', '{"x":"double","y":"list<decimal>"}'
         self.assertEqual(typed_lines_of(records, False, reraise, True), [(1, b'{"x": 1.5}\n', ''), (1, *named)])
 
+    def test_a_sink_that_has_nan_gets_it_by_name(self) -> None:
+        records = [{'x': -float('nan'), 'y': Decimal('NaN')}]
+        [(_, kept, _)] = typed_lines_of(records, False, reraise, True, keeps_nan=True)
+        [(_, dropped, _)] = typed_lines_of(records, False, reraise, True)
+        self.assertEqual((kept, dropped), (b'{"x": "NaN", "y": "NaN"}\n', b'{"x": null, "y": null}\n'))
+
     def test_only_values_that_json_lacks_have_a_type(self) -> None:
         cases: list[tuple[Any, Any]] = [
             ([1, {'a': 'b'}], None),

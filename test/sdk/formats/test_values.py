@@ -125,12 +125,10 @@ class Results(unittest.TestCase):
             together, _ = written({'pair': Pair(1, 2)}, {'day': date.min}, has_rows=has_rows)
             self.assertEqual(alone, together[:1])
 
-    def test_nan_and_infinity_are_null_with_a_warning(self):
+    def test_nan_and_infinity_are_null(self):
         for value in (NAN, -INFINITY, Decimal('NaN'), Decimal('Infinity')):
-            with self.subTest(value), mock.patch('rainstorm._results.warn') as warn:
+            with self.subTest(value):
                 self.assertEqual(written({'mean': [value]}, {'day': date.min})[0][0], '{"mean": [null]}')
-                warn.assert_called_once()
-                self.assertIn('{"mean": [null]}', warn.call_args.args[1])
 
 
 # Each list holds the spellings of one key.
@@ -169,7 +167,6 @@ def groups_in(lines):
     return sorted(json.loads(line)['groups'] for line in lines)
 
 
-@mock.patch('rainstorm._results.warn', mock.Mock())
 class Keys(unittest.TestCase):
     expected = [[group] * 3 * len(spellings) for group, spellings in enumerate(GROUPS)]
 
@@ -210,7 +207,6 @@ class Keys(unittest.TestCase):
         self.assertEqual(pickle.loads(clock.log[-1]), {0: ((1_700_000_000_000_000,), {}, {})})
 
 
-@mock.patch('rainstorm._results.warn', mock.Mock())
 class KeyClashes(unittest.TestCase):
     DAY = date(2026, 1, 2)
 

@@ -16,9 +16,9 @@ from unittest import mock
 
 import rainstorm
 from query_task import Task
+from rainstorm._errors import UnsupportedError
 from rainstorm.formats import fast_json
 from rainstorm.runtime.query import rows as conversion
-from rainstorm.runtime.query import typed_tables
 
 TENTHS = [Decimal('0.10'), Decimal('0.20')]
 RAW = b'\x00\xff\xfe'
@@ -90,10 +90,14 @@ class Bounded(unittest.TestCase):
         row = {'raw': b'abcd', 'span': timedelta(days=1, microseconds=5)}
         self.assertEqual(queried('FROM t', [row], types={'raw': 'BLOB', 'span': 'INTERVAL'}), [row])
 
-    def test_quotients_are_doubles_with_a_warning(self) -> None:
-        with mock.patch.object(typed_tables, 'warn') as warn:
-            self.assertEqual(queried('SELECT v * v AS v FROM t', column(Decimal(1) / 3)), column(1 / 9))
-        self.assertIn('column v are rounded to DOUBLE', warn.call_args.args[1])
+    def test_a_decimal_is_rounded_only_to_a_declared_double(self) -> None:
+        query, third = 'SELECT v * v AS v FROM t', column(Decimal(1) / 3)
+        with self.assertRaisesRegex(UnsupportedError, 'would round the Decimal 0.3333'):
+            queried(query, third)
+        self.assertEqual(queried(query, third, types={'v': 'DOUBLE'}), column(1 / 9))
+
+    def test_short_decimals_beside_floats_are_doubles(self) -> None:
+        self.assertEqual(queried('FROM t', column(1 / 3, Decimal('0.1'))), column(1 / 3, 0.1))
 
     def test_a_step_between_two_queries(self) -> None:
         first = rainstorm.sql('SELECT v::DECIMAL(9,2) AS v FROM t', t=rainstorm.jsonl())
@@ -145,9 +149,9 @@ class Followed(unittest.TestCase):
                 task.send(column(Decimal('0.01'), Decimal('0.05'))).restart().send(column(Decimal('0.007')))
                 self.assert_result(task, 0.067)
 
-    def test_a_late_quotient_makes_a_double(self) -> None:
-        task = Stepped('SELECT sum(v) AS v FROM t', None).send(column(Decimal('0.5'))).send(column(Decimal(1) / 3))
-        self.assert_result(task, 0.5 + 1 / 3)
+    def test_a_late_float_makes_a_double(self) -> None:
+        task = Stepped('SELECT sum(v) AS v FROM t', None).send(column(Decimal('0.5'))).send(column(1 / 3, Decimal(1)))
+        self.assert_result(task, 0.5 + (1 / 3 + 1))
 
     def test_bytes_after_nulls(self) -> None:
         task = Stepped('SELECT max(v) AS v FROM t', None).send(column(None)).send(column(RAW))

@@ -8,6 +8,7 @@ values as that type expects them, such as bytes in Base64.
 
 from __future__ import annotations
 
+import json
 from base64 import b64encode
 from datetime import timedelta
 from decimal import Decimal
@@ -24,7 +25,7 @@ from ...sql.api import BYTES, DECIMAL_DIGITS_MAX, DOUBLE, NESTING_MAX, NOT_GIVEN
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
     from ...formats.data_types import DataType
@@ -112,6 +113,25 @@ def _places(numbers: Sequence[Decimal]) -> int:
         if isinstance(exponent, int):  # that of NaN and infinity is a letter
             places = max(places, -exponent)
     return places
+
+
+def first_rounded(data: bytes, name: str, are_changes: bool) -> Decimal | None:
+    """The first fraction in this column of the lines whose digits a double cannot give back."""
+    for line in data.decode('utf-8', 'surrogateescape').split('\n')[:-1]:
+        record = json.loads(line, parse_float=Decimal)
+        rows = [record.get(side) or {} for side in _SIDES] if are_changes else [record]
+        for number in _fractions([row.get(name) for row in rows]):
+            if Decimal(repr(float(number))) != number:
+                return number
+    return None
+
+
+def _fractions(value: Any) -> Iterator[Decimal]:
+    if isinstance(value, Decimal):
+        yield value
+    elif isinstance(value, (dict, list)):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _fractions(item)
 
 
 def spelled_lines(data: bytes, given: DataType, row: DataType, are_changes: bool) -> bytes:

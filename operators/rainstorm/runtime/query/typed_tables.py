@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from contextlib import contextmanager, nullcontext
 
-from ..._warnings import warn
 from ...formats.data_types import parse_type
 from ...graph.nodes import Source
 from ...graph.query import OPTIONS, ROWS, Query
@@ -28,7 +27,7 @@ from .binding import Binding
 from .column_history import check_columns, extended
 from .declarations import columns_with_empty_strings, guessed_columns
 from .planning import compile_known
-from .python_values import PLACES_MAX, spelled_lines
+from .python_values import PLACES_MAX, first_rounded, spelled_lines
 from .result_form import ResultReaders
 from .running_types import RunningTypes
 from .schema import Schema, detects_decimals
@@ -160,17 +159,19 @@ class TypedTables(StatefulOperator):
             self.state.task.put('column history', {**known, side: history})
         check_columns(history, name, binding.plan.used.get(name, ()) if binding.plan else ())
 
-    def _warn_of_doubles(self, side: int, given: DataType) -> None:
+    def _check_doubles(self, side: int, data: bytes, given: DataType) -> None:
+        """Ends the run before its next commit if a guessed DOUBLE has changed a `Decimal` in these lines."""
         table = self.node.tables[side]
+        schema = self.state.binding.schemas[side]
         types = self._types(side)
-        for name in guessed_columns(self.node, table, self.state.binding.schemas[side]).intersection(types, given[1]):
-            if rounds_given(parse_type(types[name]), given[1][name]):
-                warn(
-                    f'{self.name} {side} {name} rounded',
-                    f'{table.name}: the Decimal values of the column {name} are rounded to DOUBLE, because it has had '
-                    f'floats or more than {PLACES_MAX} decimal places, a later step needs floats, or the job began '
-                    f'with that type; for exact results, round the values and declare a DECIMAL with '
-                    f'{OPTIONS["types"]}',
+        for name in guessed_columns(self.node, table, schema).intersection(types, given[1]):
+            if not rounds_given(parse_type(types[name]), given[1][name]):
+                continue
+            if (value := first_rounded(data, name, schema.form != ROWS)) is not None:
+                raise UnsupportedError(
+                    f'the column {name} of {table.name} would round the Decimal {value} to a DOUBLE, because it has '
+                    f'had floats or more than {PLACES_MAX} decimal places; round the values in the step, or declare '
+                    f'the column a DOUBLE or a DECIMAL with {OPTIONS["types"]}'
                 )
 
     def spelled(self, side: int, data: bytes, table: RunningTable) -> bytes:

@@ -117,7 +117,7 @@ class ViewFeeder(TypedTables):
         blocks = [as_column(data) if schema.has_values else data]
         rejected = self._absorb(side, blocks, layout, self._is_ordered(side), describe, given=given)
         if given != NOT_GIVEN:
-            self._warn_of_doubles(side, given)
+            self._check_doubles(side, data, given)
         return rejected
 
     def _absorb(

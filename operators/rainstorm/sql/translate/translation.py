@@ -106,9 +106,9 @@ class Translation:
     def _warnings(self, table: str, name: str) -> list[str]:
         if (table, name) in self.findings.rounded:
             return [
-                f'{name} of {table} may be rounded to {SCALE_MAX} decimal places, or to those of another column, '
-                'because the query uses a form such as PIVOT or COLUMNS(). To choose the places, declare the column '
-                'as a DECIMAL.'
+                f'{name} of {table} is a DECIMAL with up to {SCALE_MAX} places, because the query uses a form such as '
+                'PIVOT or COLUMNS(), and DuckDB may give it fewer where it meets a wider number. To choose the places, '
+                'declare the column as a DECIMAL.'
             ]
         if (table, name) not in self.findings.differences:
             return []
@@ -176,6 +176,14 @@ def _columns(trees: Trees, name: str, table: Table) -> list[Column]:
     return columns
 
 
+def _unrounded(column: str, meaning: Meaning) -> str:
+    """The text of a 'numeric'. It fails if its cast would round it, because the query may only be copying it."""
+    scale = parse_type(meaning.arithmetic)[2]
+    problem = f"'a numeric has more than {scale} decimal places; declare its column as a DECIMAL or a DOUBLE: '"
+    has_more_places = f"regexp_matches({column}::VARCHAR, '\\.\\d{{{scale}}}0*[1-9]')"
+    return f'(CASE WHEN {has_more_places} THEN error({problem} || {column}::VARCHAR) ELSE {column} END)'
+
+
 def _converted_at_once(trees: Trees, query: Tree, inputs: Inputs, findings: Findings) -> Tree:
     """The fallback: casts each 'numeric' where its table is read, and warns about other columns with a meaning."""
     sources = {}
@@ -195,7 +203,7 @@ def _converted_at_once(trees: Trees, query: Tree, inputs: Inputs, findings: Find
                 findings.rounded |= column.value.origins
                 spelled = identifier(column.name)
                 kind = sql_type(meaning.arithmetic) + '[]' * meaning.depth
-                casts.append(f'{spelled}::{kind} AS {spelled}')
+                casts.append(f'{_unrounded(spelled, meaning)}::{kind} AS {spelled}')
             elif not meaning.is_number and (reads_all or column.name.lower() in named):
                 findings.differs(column.value, 'may compare')
         if casts:
