@@ -164,6 +164,13 @@ export class Place {
     return stderr;
   }
 
+  /** As `done`, for a command that leaves dead letters. */
+  async doneWithLetters(t: ExecutionContext, words: readonly string[]): Promise<string> {
+    const { code, stdout, stderr } = await this.run(words);
+    t.is(code, 4, stderr + stdout);
+    return stderr;
+  }
+
   /** As `done`, of a job with a low rate: nobody waits for the next record to be due. */
   async doneSoon(t: ExecutionContext, words: readonly string[]): Promise<string> {
     const { code, stderr } = await this.soon(this.start(words));
