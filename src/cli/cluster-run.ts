@@ -76,7 +76,7 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
       : `job ${spec.name} (${job.slice(0, 8)}) ${stateOf(submitted)}`;
   await inform(io, says);
   if (submitted.kind === 'unchanged')
-    return run.retry === undefined ? outcomeInCluster(run, job) : 0;
+    return outcomeInCluster({ ...run, retry: undefined }, job);
   const isEndless = submitted.kind === 'retried' && spec.sources.some(({ follow }) => follow);
   if (isEndless || (submitted.kind === 'retried' && submitted.atWork)) return 0;
   if (

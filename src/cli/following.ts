@@ -36,6 +36,7 @@ import { withoutTimes } from '../old-formats/index.ts';
 import { filteredOut } from './filtered-records.ts';
 import {
   FIRST_LINES_MAX,
+  failureLines,
   type JobSummary,
   ProgressView,
   renderSummary,
@@ -44,6 +45,7 @@ import {
   visibleLines,
 } from './format/index.ts';
 import { type Io, write } from './io.ts';
+import { missingRecords } from './missing-records.ts';
 import { progressOf, type SourceSizes, withoutServerViews } from './progress.ts';
 import { successorOf } from './rebuilding.ts';
 import { resultExcerpt } from './result-excerpt.ts';
@@ -221,6 +223,8 @@ export class Following {
     const report = io.isSilent
       ? summaryWarnings(summary)
       : [renderSummary(summary, io.terminal('stderr'))];
+    if (io.isSilent && (await missingRecords(this.#options.service, view, commandFor)) !== null)
+      report.push(...failureLines(summary, io.terminal('stderr')));
     for (const text of report) await this.say(text);
     for (const warning of this.#newOutputWarnings()) await this.say(warning);
     for (const remark of view.remarks ?? []) await this.say(remark);

@@ -133,7 +133,7 @@ export class LocalRun {
     let submitted = await this.submit(service);
     await this.#announce(submitted);
     if (submitted.kind === 'unchanged') {
-      if (this.#retry === null) await this.#checkLetters(service, await service.job(submitted.job));
+      await this.#checkLetters(service, await service.job(submitted.job));
       return 0;
     }
     if (submitted.kind === 'retried' && submitted.atWork) return 0;

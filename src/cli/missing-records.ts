@@ -3,7 +3,7 @@ import type { Service } from '../api/index.ts';
 import { fault } from '../core/index.ts';
 import { countLetters, readLetterLimit, readsNewFiles } from '../job/index.ts';
 import { isScheduledLoad } from '../job-manager/index.ts';
-import type { JobView } from '../leader/index.ts';
+import { endedAtSavepoint, type JobView } from '../leader/index.ts';
 
 type CommandFor = (words: readonly string[]) => string;
 
@@ -39,10 +39,11 @@ export async function checkDeadLetters(
  */
 export async function missingRecords(
   service: Service,
-  { job, name, state }: Pick<JobView, 'job' | 'name' | 'state'>,
+  view: JobView,
   commandFor: CommandFor,
 ): Promise<Error | null> {
-  if (state === 'cancelled') return null; // the user has given up its results
+  const { job, name, state } = view;
+  if (state === 'cancelled' && !endedAtSavepoint(view)) return null; // the user has given up its results
   const { own, earlier } = await openLetters(service, job);
   const count = own + earlier;
   if (count === 0) return null;

@@ -164,18 +164,17 @@ lines.run()
     sink,
   };
   writeFileSync(join(cwd, 'job.yaml'), JSON.stringify(job));
-  const load = async (): Promise<string> => {
+  const load = async (expected: number): Promise<string> => {
     const { code, stderr } = await ask('run', 'job.yaml', '--require-unchanged');
-    t.is(code, 0, stderr);
+    t.is(code, expected, stderr);
     return oneLine(stderr);
   };
-  await load();
-  t.regex((await ask('dlq', 'dismiss', 'load')).stderr, /dismissed 0 .* latest run stay/);
-  t.regex(await load(), /1 record failed in earlier runs/);
+  await load(4);
+  t.regex(await load(4), /lack 1 failed record; see `rainstorm dlq ls load --earlier/);
   t.regex((await ask('dlq', 'ls', 'load', '--earlier')).stdout, /"two"/);
   t.regex((await ask('dlq', 'dismiss', 'load')).stderr, /dismissed 1 failed record/);
   t.is((await ask('dlq', 'ls', 'load', '--earlier')).stdout, '');
-  t.notRegex(await load(), /failed in earlier runs/);
+  await load(0);
   t.is((await ask('fs', 'cat', 'out.jsonl')).stdout, '1\n');
 });
 
@@ -451,7 +450,7 @@ sink: { file: out.txt, keep: last }
   writeFileSync(join(cwd, 'job.yaml'), text);
   await store(node, '1\nbad 2\n3\n4\nbad 5\n');
   const first = await ask('run', 'job.yaml');
-  t.is(first.code, 0, first.stderr);
+  t.is(first.code, 4, first.stderr);
   t.is((await ask('fs', 'cat', 'out.txt')).stdout, '0: 1\n1: 2\n');
   const again = await ask('dlq', 'retry', 'count', '1');
   t.is(again.code, 1, again.stderr);
@@ -474,7 +473,7 @@ print(f'emit\\nkey: all\\nvalue: {total}')
   const stages = '[{ name: total, type: aggregate, run: total.py }]';
   const totals = `name: total\nsources: [{ file: in.txt }]\nstages: ${stages}\nsink: { file: all.txt }\n`;
   writeFileSync(join(cwd, 'total.yaml'), totals);
-  t.is((await ask('run', 'total.yaml')).code, 0);
+  t.is((await ask('run', 'total.yaml')).code, 4);
   writeFileSync(join(cwd, 'total.py'), total("line[7:].removeprefix('bad ')"));
   const rerun = await ask('dlq', 'retry', 'total');
   t.is(rerun.code, 0, rerun.stderr);

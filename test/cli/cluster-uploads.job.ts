@@ -134,7 +134,7 @@ lines.run()
 `;
   place.write('sum.py', script('lambda line: int(line)'));
   place.write('sum.txt', '1\n#20\n');
-  await place.done(t, there('run', 'sum.py', 'sum.txt', '--to', 'sum.jsonl'));
+  await place.doneWithLetters(t, there('run', 'sum.py', 'sum.txt', '--to', 'sum.jsonl'));
   t.is(place.text('sum.jsonl'), '{"total": 1}\n');
   place.write('sum.py', script("lambda line: int(line.strip('#'))"));
   await place.done(t, there('dlq', 'retry', 'sum'));

@@ -35,9 +35,10 @@ export class LoneNode {
     writeFileSync(join(this.cwd, name), text);
   }
 
-  async ask(line: string): Promise<string> {
+  /** The stdout of a command that must exit with `expected`. */
+  async ask(line: string, expected = 0): Promise<string> {
     const { code, stdout, stderr } = await this.#command(line);
-    if (code !== 0) throw new Error(`${line}: ${stdout}${stderr}`);
+    if (code !== expected) throw new Error(`${line}: ${stdout}${stderr}`);
     return stdout;
   }
 

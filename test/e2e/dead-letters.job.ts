@@ -28,17 +28,17 @@ test('a stage without state gives the results behind the others, and what fails 
   place.write('in.txt', lines);
   place.write('parse.py', broken);
   const sink = { file: 'out.txt', format: 'value' };
-  await place.done(t, place.job({ name: 'flat', sources: ['in.txt'], stages: [parsing], sink }));
+  await place.doneWithLetters(t, place.job({ name: 'flat', sources: ['in.txt'], stages: [parsing], sink }));
   t.is(place.lines().length, LINES - bad.length);
 
   const again = await place.run(['dlq', 'retry', 'flat', '2']);
   t.is(again.code, 1);
   t.regex(again.stderr, /is retrying 1 record[\s\S]*1 of 1 record failed again\n$/);
   const twice = await place.run(['dlq', 'retry', 'flat', '2']);
-  t.is(twice.code, 0);
+  t.is(twice.code, 4);
   t.regex(
     oneLine(twice.stderr),
-    /dead letter 2 of job flat .* already retried; 3 others are left to retry: 1, 3-4\n$/,
+    /dead letter 2 of job flat .* already retried; 3 others are left to retry: 1, 3-4\n/,
   );
   place.write('parse.py', `if True\n${mended}`);
   const torn = await place.run(['dlq', 'retry', 'flat']);
@@ -46,8 +46,8 @@ test('a stage without state gives the results behind the others, and what fails 
   t.regex(torn.stderr, /^rainstorm: parse\.py did not start: SyntaxError/m);
   place.write('parse.py', parse("line[7:].removeprefix('bad ') if '270' not in line else 'x'"));
   const some = await place.run(['dlq', 'retry', 'flat']);
-  t.is(some.code, 0, some.stderr);
-  t.regex(some.stderr, /1 of 3 records failed again\n$/);
+  t.is(some.code, 4, some.stderr);
+  t.regex(some.stderr, /1 of 3 records failed again\n/);
   t.deepEqual(place.lines().slice(-2).sort(), ['110', '40']);
   const listed = (await place.run(['dlq', 'ls', 'flat'])).stdout.trimEnd().split('\n');
   t.deepEqual(
@@ -98,7 +98,7 @@ print(f'emit\\nkey: all\\nvalue: {total}')
   const sink = { file: 'out.txt', again: 'append' };
   const earlier = 'from another day\n';
   place.write('out.txt', earlier);
-  await place.done(t, place.job({ name: 'totals', sources: ['in.txt'], stages, sink }));
+  await place.doneWithLetters(t, place.job({ name: 'totals', sources: ['in.txt'], stages, sink }));
   const sum = (LINES * (LINES - 1)) / 2;
   const before = `${earlier}all: ${sum - 420}\n`;
   t.is(place.text(), before);

@@ -51,7 +51,7 @@ numbers.to('out.jsonl')
 rainstorm.run()
 `,
     );
-    await place.done(t, ['run', 'job.py']);
+    await place.doneWithLetters(t, ['run', 'job.py']);
     t.deepEqual(parsed(place), bad < 0 ? [RECORDS] : [RECORDS - 1, RECORDS + 999]);
     t.is((await place.list('dlq', 'ls', 'job')).length, 1);
     t.is(new Set(place.lines('pids')).size, 2, 'a second process has repeated the failed call');
@@ -77,7 +77,7 @@ lines.to('out.jsonl')
 rainstorm.run()
 `,
   );
-  await place.done(t, ['run', 'job.py']);
+  await place.doneWithLetters(t, ['run', 'job.py']);
   t.deepEqual(parsed(place), [299]);
 });
 

@@ -73,8 +73,8 @@ test.serial('/dev/stdin reads a pipe, and --silent still reports dead letters', 
     ...words,
   ];
   const ran = await startProcess(t, pipeline, { cwd: new Place(t).dir }).ended;
-  t.like(ran, { code: 0, stdout: '{"n":1}\n' });
-  t.regex(ran.stderr, /^warning: .*1 record failed/);
+  t.like(ran, { code: 4, stdout: '{"n":1}\n' });
+  t.regex(ran.stderr, /^ +first failed record: .*lack 1 failed record/s);
   t.notRegex(ran.stderr, /records in|starts/);
 });
 

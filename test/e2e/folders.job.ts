@@ -78,7 +78,7 @@ test.serial('dead letters of a folder name the file and the line', async (t) => 
   place.write('in/a.txt', text('good', 3));
   place.write('in/b.txt', 'good\nbad\ngood\n');
   const dies = { name: 'parse', type: 'transform', run: operator('dies_of.py'), args: ['bad'] };
-  const said = await place.done(t, place.job({ sources: ['in/'], stages: [dies] }));
+  const said = await place.doneWithLetters(t, place.job({ sources: ['in/'], stages: [dies] }));
   t.regex(said, /line 2 of in\/b\.txt: "bad"/);
 });
 

@@ -22,7 +22,8 @@ async function verify(line: CommandLine, io: Io): Promise<ExitCode> {
   const { verdict, missing } = await ask(line, io, async (service) => {
     const verdict = await service.verify(line.words[1]);
     if (hasFailed(verdict)) return { verdict };
-    return { verdict, missing: await missingRecords(service, verdict, commandSpeller(line, io)) };
+    const view = await service.job(verdict.job);
+    return { verdict, missing: await missingRecords(service, view, commandSpeller(line, io)) };
   });
   if (line.flags.json) await printJson(io, verdict);
   else await write(io.stdout, `${renderVerdict(verdict, io.terminal('stdout'))}\n`);

@@ -68,14 +68,14 @@ export function renderSummary(summary: JobSummary, terminal: Terminal = plainTer
 /** What --silent keeps of the summary: the reasons why the output may lack results. */
 export function summaryWarnings(summary: JobSummary): string[] {
   const warnings: string[] = [];
-  if (summary.deadLetters > 0 || summary.outcome === 'cancelled')
+  if (summary.outcome === 'cancelled')
     warnings.push(
       [title(summary, plainTerminal), ...failureLines(summary, plainTerminal)].join('\n'),
     );
   return warnings.map((text) => `warning: ${text}`);
 }
 
-function failureLines(
+export function failureLines(
   { firstFailure, deadLettersCommand }: JobSummary,
   { style }: Terminal,
 ): string[] {

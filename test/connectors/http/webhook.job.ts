@@ -52,7 +52,7 @@ test('results that the receiver rejects become dead letters once, despite crashe
     const env = { RAINSTORM_FAILPOINT: `delivery.${at}` };
     t.like(await rainstorm(t, words, { cwd: place.dir, env }), { signal: 'SIGKILL' });
   }
-  t.regex(await place.done(t, words), /records out +97\b.*dead letters +3\b/s);
+  t.regex(await place.doneWithLetters(t, words), /records out +97\b.*dead letters +3\b/s);
   t.deepEqual(
     receiver.lines(),
     records(100).filter((line) => !bad.includes(line)),
@@ -92,7 +92,7 @@ test('the status decides a request, whatever happens to the body of the response
   };
   place.write('in.txt', textOf(records(6)));
   const sink = { url: receiver.url(), timeout: '1h' };
-  await place.done(t, place.job({ sources: ['in.txt'], stages: [same], sink }));
+  await place.doneWithLetters(t, place.job({ sources: ['in.txt'], stages: [same], sink }));
   t.deepEqual(idsOf(receiver.requests.map(({ body }) => body)), range(0, 6));
   t.like(await place.list<DeadLetterLine[]>('dlq', 'show', 'job'), [
     { value: '{"id":3}', reason: 'it answered 422 Unprocessable Entity: no such' },
@@ -266,7 +266,7 @@ while key := sys.stdin.readline():
     { name: 'check', type: 'transform', run: './check.py' },
     { ...same, name: 'spread', tasks: 3 },
   ];
-  await place.done(t, place.job({ sources: ['in.txt'], stages, sinks }));
+  await place.doneWithLetters(t, place.job({ sources: ['in.txt'], stages, sinks }));
   t.is(receiver.lines().length, 2 * 19);
   place.write('check.py', script('none'));
   await place.done(t, ['dlq', 'retry', 'job']);

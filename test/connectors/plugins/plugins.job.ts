@@ -220,7 +220,7 @@ test('a record that a source cannot read, or that a sink refuses without naming 
     print(*batch.rows, sep='\\n', file=open('out.txt', 'a'))`;
   place.connector('picky', 'sink', members);
   place.write('job.py', "import rainstorm\nrainstorm.jsonl('mixed://').to('picky://').run()");
-  t.regex(await place.done(t, ['run', 'job.py']), /records in +6\n/);
+  t.regex(await place.doneWithLetters(t, ['run', 'job.py']), /records in +6\n/);
   t.deepEqual(place.lines(), ["{'n': 1}", "{'n': 2}", "{'n': 4}"]);
   const numbers = place.lines('numbers.txt').map(Number);
   t.deepEqual(numbers, range(1, numbers.length + 1));

@@ -115,7 +115,7 @@ test('a typed function gets exact values, and one that Python cannot hold is a d
   place.write('job.py', TYPED);
   place.write('in.csv', `${TYPED_INPUT}1,2026-03-01 10:00:00.000000001\n`);
   const { code, stderr } = await place.run(run);
-  t.is(code, 0, stderr);
+  t.is(code, 4, stderr);
   t.deepEqual(place.lines('typed.txt'), [TYPED_ROW]);
   t.regex(place.lines('plain.txt')[1], /'ts': '2026-03-01.10:00:00\.000000001'/);
   t.regex((await place.run(['dlq', 'ls', 'job'])).stdout, /Python cannot represent/);
@@ -156,7 +156,7 @@ rainstorm.run()
 test('functions declare types, acknowledge, name their errors and reject records as connectors do', async (t) => {
   const place = new Place(t);
   place.write('job.py', CONNECTOR_LIKE);
-  await place.done(t, run);
+  await place.doneWithLetters(t, run);
   t.deepEqual(place.lines(), ["[{'id': 1, 'total': Decimal('0.30')}]"]);
   t.is(place.lines('acks').at(-1), '2');
   t.regex((await place.run(['dlq', 'ls', 'job'])).stdout, /it is too dear/);
