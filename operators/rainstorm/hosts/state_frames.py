@@ -57,7 +57,9 @@ class StateFrames(Planning):
         self.connection.write('confirmed')
 
     def on_snapshot(self, head: Head, _: bytes) -> None:
-        if self._snapshot is None and self.codec.is_compact(self.context.store):
+        is_sorting = any(sorter.is_finished and sorter.is_active for sorter in self.built.sorters)
+        # A snapshot of the input that is being sorted would only repeat its changelog.
+        if self._snapshot is None and (is_sorting or self.codec.is_compact(self.context.store)):
             self.connection.write('snapshot', postponed=True)
             return
         self._snapshot = self._snapshot or self.codec.snapshot(self.context.store, head.get('extend', False))
