@@ -75,8 +75,7 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
       ? retriedText(submitted, spec.name, run.retry?.request.letters)
       : `job ${spec.name} (${job.slice(0, 8)}) ${stateOf(submitted)}`;
   await inform(io, says);
-  if (submitted.kind === 'unchanged')
-    return outcomeInCluster({ ...run, retry: undefined }, job);
+  if (submitted.kind === 'unchanged') return outcomeInCluster({ ...run, retry: undefined }, job);
   const isEndless = submitted.kind === 'retried' && spec.sources.some(({ follow }) => follow);
   if (isEndless || (submitted.kind === 'retried' && submitted.atWork)) return 0;
   if (

@@ -5,7 +5,7 @@
 import test from 'ava';
 import { command } from '../cli/helpers.ts';
 import { checkInterruption, checkResults } from '../fixtures/format-2/checks.ts';
-import { ARCHIVES, CLUSTER, CLUSTER_JOBS, nodeArguments } from '../fixtures/format-2/contents.ts';
+import { ARCHIVES, CLUSTER, CLUSTER_JOBS, JOBS, nodeArguments } from '../fixtures/format-2/contents.ts';
 import { unpacedStarter } from '../fixtures/stored-rate.ts';
 
 const LONG_MS = 280_000;
@@ -25,7 +25,8 @@ test('a cluster of format 2 resumes its Python jobs to their exact results', asy
     return stdout;
   };
   for (const name of CLUSTER_JOBS) {
-    await ask('attach', name, '--quiet');
+    const attached = await command(cwd, ['attach', name, '--quiet', '--data', 'node-0']);
+    t.is(attached.code, JOBS[name].deadLetters ? 4 : 0, attached.stderr);
     const output = await ask('fs', 'cat', `${name}.out`);
     await checkResults(t, { name, id: ids[name], output, ask });
   }

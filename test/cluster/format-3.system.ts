@@ -5,7 +5,7 @@
 import test from 'ava';
 import { command } from '../cli/helpers.ts';
 import { checkFinished, checkRecords, recordsIn } from '../fixtures/format-3/checks.ts';
-import { ARCHIVES, CLUSTER, CLUSTER_JOBS, nodeArguments } from '../fixtures/format-3/contents.ts';
+import { ARCHIVES, CLUSTER, CLUSTER_JOBS, JOBS, nodeArguments } from '../fixtures/format-3/contents.ts';
 import { unpacedStarter } from '../fixtures/stored-rate.ts';
 
 const LONG_MS = 280_000;
@@ -26,7 +26,8 @@ test('a cluster of format 3 resumes its Python graphs to their exact results', a
     return stdout;
   };
   for (const name of CLUSTER_JOBS) {
-    await ask('attach', name, '--quiet');
+    const attached = await command(dir, ['attach', name, '--quiet', '--data', 'node-0']);
+    t.is(attached.code, JOBS[name].deadLetters ? 4 : 0, attached.stderr);
     await checkFinished(t, { name, id: ids[name], dir, ask });
     checkRecords(t, name, recordsIn(name, await ask('fs', 'cat', `${name}.out`)));
   }

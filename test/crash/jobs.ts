@@ -125,6 +125,9 @@ for key, count in seen.items():
     print('emit\\nkey: %s\\nvalue: %d' % (key, count))
 `;
 
+/** The oracle checks which records are dead letters, so the exit code need not. */
+export const POISON_TOLERATED = 1000;
+
 /** Writes the source, the job file `job.yaml` and what else the job needs into `dir`. */
 export function writeJob(dir: string, name: JobName, options: JobOptions): CrashJob {
   const { seed, more = '', source = '', stage = '', tasks } = options;
@@ -143,6 +146,7 @@ export function writeJob(dir: string, name: JobName, options: JobOptions): Crash
     'stages:',
     ...stages[name].map((line) => `  - ${extended(widened(line))}`),
     'sink: { file: out.txt, format: kv }',
+    ...(name === 'poison' ? [`maxDeadLetters: ${POISON_TOLERATED}`] : []),
     more,
   ];
   writeFileSync(join(dir, 'job.yaml'), `${text.join('\n')}\n`);

@@ -28,7 +28,10 @@ test('a stage without state gives the results behind the others, and what fails 
   place.write('in.txt', lines);
   place.write('parse.py', broken);
   const sink = { file: 'out.txt', format: 'value' };
-  await place.doneWithLetters(t, place.job({ name: 'flat', sources: ['in.txt'], stages: [parsing], sink }));
+  await place.doneWithLetters(
+    t,
+    place.job({ name: 'flat', sources: ['in.txt'], stages: [parsing], sink }),
+  );
   t.is(place.lines().length, LINES - bad.length);
 
   const again = await place.run(['dlq', 'retry', 'flat', '2']);

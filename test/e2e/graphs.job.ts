@@ -160,7 +160,7 @@ lines.run()
     { name: 'both', from: ['same', 'check'], file: 'both.txt', format: 'value' },
   ];
   t.regex(
-    await place.done(t, place.job({ sources: ['in.txt'], stages, sinks })),
+    await place.doneWithLetters(t, place.job({ sources: ['in.txt'], stages, sinks })),
     /1 record failed/,
   );
   place.write('check.py', script('nothing'));

@@ -84,7 +84,7 @@ test.serial(
   async (t) => {
     const parse = '@s.transform\ndef parse(line):\n    return int(line)';
     const place = placeWith(t, deduplicating() + parse, [1, 'x', 1, 'x', 2]);
-    await place.done(t, [...run, '--to', 'out.txt']);
+    await place.doneWithLetters(t, [...run, '--to', 'out.txt']);
     place.write('s.py', place.text('s.py').replace('int(line)', 'line'));
     await place.done(t, ['dlq', 'retry', 's']);
     t.deepEqual(place.lines(), ['1', 'x', '2']);
@@ -143,7 +143,7 @@ test.serial(
 s.transform(lambda result: result['total'] + 0 // (result['total'] - 55))`;
     const place = placeWith(t, body, range(1, 1001));
     const { code, stderr } = await runWithDeath(t, place);
-    t.is(code, 0, stderr);
+    t.is(code, 4, stderr);
     const totals = range(1, 1001).map((n) => (n * (n + 1)) / 2);
     t.deepEqual(
       place.lines().map(Number),
@@ -186,7 +186,7 @@ for (const [recovery, file, options] of [
       const records = ['x1', ...range(1, 400), 'xx', ...range(400, 1001)];
       const place = placeWith(t, DIES_ONCE + counting(options), records);
       const { code, stderr } = await runWithDeath(t, place, file);
-      t.is(code, 0, stderr);
+      t.is(code, 4, stderr);
       t.deepEqual(
         place.lines().map((line) => JSON.parse(line).seen.records),
         [1, 1000],

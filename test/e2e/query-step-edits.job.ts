@@ -376,7 +376,7 @@ for (const words of scaled([RETRY], [RUN, RETRY])) {
 test.serial('dlq retry says that it does not rerun a stopped job', async (t) => {
   const job = await started(t);
   await hasLetter(job);
-  await job.place.done(t, ['stop', 'q']);
+  await job.place.doneWithLetters(t, ['stop', 'q']);
   await job.suspend();
   const { code, stderr } = await job.place.run(RETRY);
   t.is(code, 2);

@@ -115,5 +115,5 @@ test.serial('a retry with a changed query is refused, and the job keeps running'
   appendFileSync(place.path('sizes.jsonl'), '{"size":"6"}\n');
   await place.untilLines(3, 'each.jsonl');
   running.interrupt();
-  t.is((await running.ended).code, 0);
+  t.is((await running.ended).code, 4);
 });

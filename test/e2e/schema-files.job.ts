@@ -126,7 +126,7 @@ rainstorm.sql('FROM o LEFT JOIN s USING (item) ORDER BY 1', o=orders, s=shops).r
 
     const listed = 'columns: { item: VARCHAR, total: BIGINT }';
     place.write('schema.yaml', place.text('schema.yaml').replace('columns: auto', listed));
-    t.regex(await place.done(t, ['run', ...job, ...USE]), /2\.5.* does not fit/);
+    t.regex(await place.doneWithLetters(t, ['run', ...job, ...USE]), /2\.5.* does not fit/);
     t.is(place.text('out.jsonl'), '{"item":"pot","total":30,"shop":null}\n');
   },
 );

@@ -165,7 +165,7 @@ test.serial(
       { name: 'count', type: 'aggregate', run: 'count_by_key', tasks: 2 },
     ];
     const sink = { file: 'out.txt', keep: 'last' };
-    await place.done(t, place.job({ name: 'mixed', sources: ['in.txt'], stages, sink }));
+    await place.doneWithLetters(t, place.job({ name: 'mixed', sources: ['in.txt'], stages, sink }));
     t.true(place.lines().includes('b: 2997'));
     t.is(place.lines().length, 8);
     const { stdout } = await place.run(['dlq', 'show', 'mixed']);
@@ -251,7 +251,7 @@ orders.run()
 `,
   );
   const { code, stdout, stderr } = await place.run(['run', 'halves.py', 'in.csv']);
-  t.is(code, 0, stderr);
+  t.is(code, 4, stderr);
   t.is(stdout, '3.0\n');
   t.regex(oneLine(stderr), /failed on a result at the end of the input: .*FR/);
   const letters = (await place.run(['dlq', 'show', 'halves'])).stdout;

@@ -66,7 +66,8 @@ hits.run()
 
 test.serial('dlq retry sends only the failed record through the fixed script', async (t) => {
   const project = new Project(t, { 'prices.py': PRICES, 'in.csv': 'id,price\n1,20\n2,~35\n' });
-  await project.run('run', 'prices.py', 'in.csv', '--to', 'out.jsonl');
+  const first = await project.start(['run', 'prices.py', 'in.csv', '--to', 'out.jsonl']).ended;
+  t.is(first.code, 4, first.stderr);
   t.deepEqual(recordsOf(project.text('out.jsonl')), [{ price: 20 }]);
   project.write('prices.py', PRICES.replace('order.price', "order.price.lstrip('~')"));
   await project.run('dlq', 'retry', 'prices');

@@ -26,7 +26,13 @@ export { markdownCell, markdownRow } from './markdown.ts';
 export type { ProgressSnapshot, StageProgress } from './progress-frame.ts';
 export { ProgressView, type ProgressViewOptions } from './progress-view.ts';
 export { ResultTable } from './result-table.ts';
-export { FIRST_LINES_MAX, failureLines, type JobSummary, renderSummary, summaryWarnings } from './summary.ts';
+export {
+  FIRST_LINES_MAX,
+  failureLines,
+  type JobSummary,
+  renderSummary,
+  summaryWarnings,
+} from './summary.ts';
 export {
   type Cell,
   type Column,

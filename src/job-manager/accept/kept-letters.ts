@@ -55,7 +55,8 @@ async function readsAgain(fs: FileSystem, spec: JobSpec, previous: JobPlan): Pro
     !isPipe(source.file) &&
     inputs.includes(locationOf(previous.spec, source));
   if (!previous.spec.sources.every(isReadAgain)) return false;
-  if (replacesResults(spec, previous.spec)) return true;
+  // A load accounts for each of these files itself, whichever of its runs has read it.
+  if (readsNewFiles(spec) || replacesResults(spec, previous.spec)) return true;
   // Only its logs say what the run has read.
   if ((await lengthOf(fs, cleanedFileName(previous.id))) !== null) return false;
   const { gone } = await consumedInput(fs, previous, { comparesAll: true });
