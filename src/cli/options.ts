@@ -21,6 +21,11 @@ function negatedFlag(form: string, says: string) {
   return { form, says, type: 'boolean', default: true } as const;
 }
 
+/** A flag that may also be negated, or left undecided. */
+function choice(form: string, says: string) {
+  return { form, says, type: 'boolean' } as const;
+}
+
 function text(form: string, says: string) {
   return { form, says, type: 'string' } as const;
 }
@@ -119,7 +124,7 @@ export const options = {
     '--write-schema FILE',
     'write the formats and types of the sources to FILE, for --schema',
   ),
-  spreadsheet: flag('--spreadsheet', 'write CSV cells that look like formulas as text'),
+  spreadsheet: choice('--spreadsheet', 'escape formulas in CSV; --no-spreadsheet keeps them'),
   tasks: count(
     '--tasks N',
     'N tasks for a Python file (default 1), or N threads for a query (default: up to 4; tasks on a cluster)',

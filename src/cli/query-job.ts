@@ -49,7 +49,7 @@ export interface QueryJobOptions {
 /** @throws USAGE, URL_PASSWORD, and what `streamJob` throws */
 export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec {
   const { to, format, textOptions } = chosenOutput(flags);
-  const { columns, spreadsheet = false, tasks, followed } = flags;
+  const { columns, spreadsheet, tasks, followed } = flags;
   // `--follow=A,B` follows the files in `data` only if it lists '-'.
   const follow = followed?.includes('-') ?? flags.follow ?? false;
   const options = JSON.stringify(queryOptions(flags));
@@ -67,7 +67,7 @@ export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec 
   }
   for (const [url] of text.matchAll(URL_IN_QUERY)) refusePassword(url);
   // The name is a hash of the command, so the same command resumes the job and another does not.
-  const command = [text, options, data, to, format, columns, spreadsheet, cwd];
+  const command = [text, options, data, to, format, columns, spreadsheet === true, cwd];
   const identity = JSON.stringify(textOptions ? [...command, textOptions] : command);
   const name = `sql-${createHash('sha256').update(identity).digest('hex').slice(0, 10)}`;
   return streamJob({ ...common, script: INLINE_QUERY, args: [options, text], name });

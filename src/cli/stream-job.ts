@@ -40,8 +40,8 @@ export interface StreamJobOptions {
   readonly columns?: string | undefined;
   /** of Parquet columns, as `NAME=TYPE,...` */
   readonly types?: string | undefined;
-  /** escape formulas in CSV output */
-  readonly spreadsheet?: boolean;
+  /** whether to escape formulas in CSV output; undefined: their rows are dead letters */
+  readonly spreadsheet?: boolean | undefined;
   /** wait for more at the end of each file of `data` */
   readonly follow?: boolean;
   readonly tasks?: number | undefined;
@@ -50,16 +50,7 @@ export interface StreamJobOptions {
 
 /** @throws USAGE, DESTINATION_FORMAT, and what `checkWords` throws */
 export function streamJob(options: StreamJobOptions): JobSpec {
-  const {
-    script,
-    data,
-    to = '-',
-    columns,
-    spreadsheet = false,
-    follow = false,
-    tasks = 1,
-    cwd,
-  } = options;
+  const { script, data, to = '-', columns, spreadsheet, follow = false, tasks = 1, cwd } = options;
   const format = formatOf(options);
   if (data.length > JOB_SOURCES_MAX) {
     const problem = `too many input files: ${data.length} were given, and the limit is ${JOB_SOURCES_MAX}; use a quoted pattern such as 'logs/*.csv', or their folder`;
@@ -88,7 +79,7 @@ export function streamJob(options: StreamJobOptions): JobSpec {
     format: format === 'json' ? 'value' : format,
     columns: columns?.split(',').map((name) => name.trim()) ?? [],
     ...(options.types === undefined ? {} : { types: parseTypes(options.types) }),
-    ...(spreadsheet ? { spreadsheet } : {}),
+    ...(spreadsheet !== undefined && { spreadsheet }),
     again: 'replace',
   };
   const stages = [{ name, type: 'transform', run, tasks, ...(args && { args }) }];

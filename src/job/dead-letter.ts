@@ -55,6 +55,8 @@ export interface Resend {
   readonly payload?: string | undefined;
   /** In a stage with several readers, its order among the letters of the others. */
   readonly rank?: number | undefined;
+  /** Its value is a result of its stage and no input, so only a rerun can retry it. */
+  readonly isResult?: true | undefined;
   /** The field types of a result that a sink rejected. */
   readonly types?: string | undefined;
   /** For a source with `typed=True`: what its block declared about the value. */

@@ -180,8 +180,8 @@ export const sink = field(
     ),
     spreadsheet: field(
       z.boolean().optional(),
-      'With `format: csv`: write cells that a spreadsheet would run as formulas as text',
-      'true or false (default false)',
+      'With `format: csv`: whether to escape cells that a spreadsheet would run as formulas',
+      'true or false (default: their rows are dead letters)',
     ),
   }),
   SINK_TITLE,

@@ -232,7 +232,7 @@ export interface SinkSpec extends QuerySink, TextOptions {
   readonly committedBy?: number | undefined;
   /** How many tasks deliver it, or why only one does (`sink-writers.ts`). Absent: one. */
   readonly writers?: { readonly count: number; readonly reason?: string | undefined } | undefined;
-  /** With `csv`: cells that a spreadsheet would run as formulas are written as text. */
+  /** With `csv`: whether formulas are escaped. If it is absent, their rows are dead letters (`kernels/formulas.ts`). */
   readonly spreadsheet?: boolean | undefined;
   /** For a folder: the fields whose values name its Hive partitions. */
   readonly partitionBy?: readonly string[] | undefined;

@@ -14,8 +14,6 @@ const MINUS = 45;
 const EQUALS = 61;
 const AT = 64;
 const SCRATCH_BYTES_KEPT = 64 * 1024;
-/** Bytes of a formula that are kept as an example. */
-const EXAMPLE_BYTES = 40;
 /** A signed number, with any thousands and decimal separators. */
 const NUMBER = /^[+-](?:\d[\d.,]*|[.,]\d+)(?:e[+-]?\d+)?%?$/i;
 
@@ -42,10 +40,8 @@ function isEscapedText(bytes: Buffer, at: number, end: number): boolean {
   return isString && bytes.subarray(at, end).includes('\\n');
 }
 
-/** Writes strings as cells, and either escapes formulas or notes the first one. */
+/** Writes strings as cells, and escapes formulas if it is asked to. */
 export class TextCells {
-  /** The start of the first formula that was written unescaped. */
-  formula: string | null = null;
   /** `appendLines` met a multi-line string in the form in which the line protocol carries it. */
   hasEscapedLineBreak = false;
   readonly #escapes: boolean;
@@ -60,7 +56,7 @@ export class TextCells {
   }
 
   append(to: ByteSink, from: Bytes, at: number, end: number): void {
-    if (isFormula(from.bytes, at, end)) this.#appendFormula(to, from, at, end);
+    if (this.#escapes && isFormula(from.bytes, at, end)) this.#appendFormula(to, from, at, end);
     else appendCsv(to, from, at, end, this.#delimiter);
   }
 
@@ -74,7 +70,8 @@ export class TextCells {
       const end = columnEnd(bytes, at, lineEnd, this.#delimiter);
       const hasQuotes = isQuoted(bytes, at, end);
       if (hasQuotes && isEscapedText(bytes, at, end)) this.hasEscapedLineBreak = true;
-      if (hasQuotes ? isFormula(bytes, at + 1, end - 1) : isFormula(bytes, at, end)) {
+      const margin = hasQuotes ? 1 : 0;
+      if (this.#escapes && isFormula(bytes, at + margin, end - margin)) {
         to.append(from, copied, at - copied);
         copied = end;
         if (hasQuotes) this.#appendQuotedFormula(to, bytes, at, end);
@@ -93,11 +90,6 @@ export class TextCells {
   }
 
   #appendFormula(to: ByteSink, from: Bytes, at: number, end: number): void {
-    if (!this.#escapes) {
-      this.formula ??= from.bytes.toString('utf8', at, Math.min(end, at + EXAMPLE_BYTES));
-      appendCsv(to, from, at, end, this.#delimiter);
-      return;
-    }
     const text = this.#escaped;
     text.reset(SCRATCH_BYTES_KEPT);
     text.bytes[text.length++] = APOSTROPHE;

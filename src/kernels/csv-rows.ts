@@ -117,11 +117,6 @@ export class CsvRows {
     return [...seen.map(({ name }) => name.toString()), ...this.#otherFields];
   }
 
-  /** The start of the first cell that a spreadsheet would run. */
-  get formula(): string | null {
-    return this.#cells.formula;
-  }
-
   /** Empty while there are no columns. */
   header(): Uint8Array {
     const out = this.#out;

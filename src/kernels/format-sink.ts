@@ -24,6 +24,7 @@ import { type AnswerFault, answerFault } from './commit.ts';
 import { CONTROL, controlAt, isResult, KEYED_MARK, MARK, markOf, PUT } from './control-lines.ts';
 import { appendCsv } from './csv-field.ts';
 import { encodingIn, resultsIn } from './encodings.ts';
+import { mayHaveFormula, RecordFormulas, runsAsFormula } from './formulas.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 import { findMember } from './json-member.ts';
 import { appendJsonString } from './json-string.ts';
@@ -38,6 +39,8 @@ export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
   readonly columns?: readonly string[];
   /** every record must be a JSON object */
   readonly objectsOnly?: boolean;
+  /** For CSV: results with a formula in these columns, or in any if there are none, are rejected (`formulas.ts`). */
+  readonly formulaColumns?: readonly string[];
   /** Default: plain. */
   readonly log?: LogFormat;
   /** The answers are records that may have control lines. */
@@ -63,6 +66,8 @@ export interface SinkLines {
   readonly filtered: number;
   /** for each field of `keyBy`, how many values lacked it */
   readonly missing: readonly number[];
+  /** with `formulaColumns`: the values that were left out */
+  readonly rejected?: readonly Uint8Array[];
 }
 
 type Field = (out: ByteSink, from: Bytes, at: number, end: number) => void;
@@ -119,8 +124,18 @@ function formatAnswers(args: FormatSinkArgs): SinkLines | AnswerFault {
   if (bad !== null) return answerFault(args, bad.answer, bad.line);
   const { log = 'plain', controls = false } = args;
   const hasMarks = (controls || log === 'controlled') && answers.bytes.includes(MARK);
-  if (hasMarks || args.form !== 'records' || log === 'keyed' || !PLAIN.has(args.format)) {
-    return formatEach(args, answers, new LogWriter(log), hasMarks && controls);
+  const hasFormula = formulaTest(args, answers);
+  if (
+    hasFormula !== null ||
+    hasMarks ||
+    args.form !== 'records' ||
+    log === 'keyed' ||
+    !PLAIN.has(args.format)
+  ) {
+    return formatEach(args, answers, new LogWriter(log), {
+      hasControls: hasMarks && controls,
+      hasFormula,
+    });
   }
   const { count, filtered, valueAt, valueEnd } = columns;
   for (let i = 0; args.objectsOnly === true && i < count; i++) {
@@ -131,11 +146,30 @@ function formatAnswers(args: FormatSinkArgs): SinkLines | AnswerFault {
   return { kind: 'ok', bytes, lines: count, filtered, missing: [] };
 }
 
+/** Whether answer `i` has a formula; null if none can have one. */
+function formulaTest(args: FormatSinkArgs, { bytes }: Bytes): ((i: number) => boolean) | null {
+  if (args.formulaColumns === undefined) return null;
+  const c = columns;
+  if (args.objectsOnly === true || args.columns?.length) {
+    if (!mayHaveFormula(bytes)) return null;
+    const formulas = new RecordFormulas(args.formulaColumns);
+    return (i) => formulas.has(bytes, c.valueAt[i], c.valueEnd[i]);
+  }
+  const isFormula = (at: number, end: number): boolean =>
+    runsAsFormula(bytes.toString('latin1', at, end));
+  return (i) => isFormula(c.keyAt[i], c.keyEnd[i]) || isFormula(c.valueAt[i], c.valueEnd[i]);
+}
+
+interface Checks {
+  readonly hasControls: boolean;
+  readonly hasFormula: ((i: number) => boolean) | null;
+}
+
 function formatEach(
   args: FormatSinkArgs,
   answers: Bytes,
   writer: LogWriter,
-  hasControls: boolean,
+  { hasControls, hasFormula }: Checks,
 ): SinkLines | AnswerFault {
   const isRecord = args.form === 'records';
   const { field, hasKey, ...layout } = isRecord ? bare(args.format) : layouts[args.format];
@@ -146,6 +180,7 @@ function formatEach(
   const fields = args.keyBy?.length ? new KeyFields(args.keyBy) : null;
   const row = isRecord && args.columns?.length ? new RecordRow(args.columns) : null;
   let lines = 0;
+  const rejected: Uint8Array[] = [];
   const isVerbatim = isRecord && row === null && args.log !== 'keyed' && PLAIN.has(args.format);
   out.reset(SCRATCH_BYTES_KEPT);
   out.reserve(answers.bytes.length);
@@ -155,6 +190,10 @@ function formatEach(
     if (code !== PUT && isResult(code)) lines += 1;
     if (code !== PUT && code !== CONTROL.delete && code !== CONTROL.move) continue;
     const [at, end] = [c.valueAt[i], c.valueEnd[i]];
+    if (code === PUT && hasFormula?.(i)) {
+      rejected.push(Uint8Array.from(answers.bytes.subarray(at, end)));
+      continue;
+    }
     if (args.log === 'keyed' && args.omitsKeys) appendByte(TAB);
     else if (args.log === 'keyed') {
       if (fields !== null && args.keysByValue) fields.byValue = writer.instantsIn(args.keyBy);
@@ -182,13 +221,14 @@ function formatEach(
       appendByte(LF);
       out.bytes.copyWithin(start + 1, start, out.length - 1);
     }
-    const copied = isVerbatim && isUnmarked ? copyUnmarked(args, answers, i + 1) : 0;
+    const copied = isVerbatim && isUnmarked && !hasFormula ? copyUnmarked(args, answers, i + 1) : 0;
     lines += 1 + copied;
     i += copied;
   }
   writer.declare(NO_TYPES);
-  const filtered = hasControls ? Math.max(0, args.count - lines) : c.filtered;
-  return { kind: 'ok', bytes: out.take(), lines, filtered, missing: fields?.missing ?? [] };
+  const filtered = hasControls ? Math.max(0, args.count - lines - rejected.length) : c.filtered;
+  const counts = { lines, filtered, missing: fields?.missing ?? [] };
+  return { kind: 'ok', bytes: out.take(), ...counts, ...(rejected.length > 0 && { rejected }) };
 }
 
 /** Copies the records from `first` on that need neither a control line nor an error. Returns their number. */

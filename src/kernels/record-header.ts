@@ -29,6 +29,7 @@ export const recordHeader = z.object({
           line: z.string().optional(),
           payload: z.string().optional(),
           rank: uint.optional(),
+          isResult: z.literal(true).optional(),
           layout: declaredLayout.optional(),
         })
         .optional(),

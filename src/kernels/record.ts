@@ -14,7 +14,8 @@
  *     "dead":    [* { "id": tstr, "key": bstr, "value": bstr, "reason": tstr, "trace": tstr,
  *                   ? "at": number,         ; milliseconds since 1970
  *                   ? "step": tstr, ? "source": tstr, ? "offset": tstr,
- *                   ? "resend": { "input": uint, ? "line": tstr, ? "payload": tstr, ? "rank": uint } }],
+ *                   ? "resend": { "input": uint, ? "line": tstr, ? "payload": tstr, ? "rank": uint,
+ *                                 ? "isResult": true } }],
  *     ? "changes": [* bytes: uint],
  *     ? "state": any,
  *     "crc": uint                           ; CRC-32 of blocks

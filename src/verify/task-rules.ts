@@ -232,9 +232,11 @@ export class TaskRules {
     findings.examined('counts', 'batches');
     findings.examined('counts', 'tuples', tuplesIn);
     // what failed after the end of the input was no input
-    const answered = tuplesIn - filtered - (batch.last ? 0 : dead);
-    const exact = batch.fanOut ? answered >= 0 && out >= answered : out === answered;
-    const adds = isStream ? filtered <= tuplesIn && out >= answered : exact;
+    const rejected = batch.dead.filter(({ resend }) => resend?.isResult).length;
+    const answered = tuplesIn - filtered - (batch.last ? 0 : dead - rejected);
+    const results = out + rejected;
+    const exact = batch.fanOut ? answered >= 0 && results >= answered : results === answered;
+    const adds = isStream ? filtered <= tuplesIn && results >= answered : exact;
     findings.expect('counts', adds && filtered >= 0, () => {
       return `${batch.where}: ${tuplesIn} in, ${filtered} filtered and ${dead} failed, but ${out} out`;
     });

@@ -90,7 +90,7 @@ test('a cluster derives CSV columns from the results, and reports what does not 
   const run = (source: string, file: string) => {
     const job = `sources: [{ file: ${source} }]
 stages: [{ name: shape, type: transform, run: shape.py }]
-sink: { file: '${file}', format: csv, again: append }
+sink: { file: '${file}', format: csv, again: append, spreadsheet: false }
 `;
     writeFileSync(join(cwd, 'job.yaml'), job);
     return command(cwd, ['run', 'job.yaml', '--quiet'], { env });
@@ -98,8 +98,7 @@ sink: { file: '${file}', format: csv, again: append }
   const expected = 'id,x,y\n1,"a\nb",\n=2,,"a\nb"\n';
   const printed = await run('one', '-');
   t.is(printed.stdout, expected, printed.stderr);
-  t.regex(printed.stderr, /warning: .*formulas/);
-  t.regex((await run('one', 'out.csv')).stderr, /warning: .*formulas/);
+  t.is((await run('one', 'out.csv')).code, 0);
   const late = await run('two', 'out.csv');
   t.is(late.code, 1);
   t.regex(late.stderr, /cannot append to out\.csv: a result has the field 'z'/);

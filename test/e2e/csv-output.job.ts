@@ -1,9 +1,11 @@
 /** CSV output of Python streams: columns, cells, warnings, and appending to earlier runs. */
-import { execFileSync } from 'node:child_process';
-import { appendFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { appendFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
+import { projectRoot } from '../helpers/processes.ts';
 import { Place, same } from './helpers/place.ts';
 
 const stages = [{ name: 'shape', type: 'transform', run: 'shape.py' }];
@@ -79,14 +81,39 @@ test.serial("Python's csv module reads back every cell, also with keep: last", a
   }
 });
 
-test.serial('formulas get one warning, or an apostrophe with --spreadsheet', async (t) => {
+test.serial('a row with a formula is a dead letter until the user chooses', async (t) => {
   const place = placeWith(t, 'True', 'id,note\n1,=1+1\n2,-12.5\n3,@A1\n', 'filter');
-  const lossless = await place.run(csv);
-  t.is(lossless.stdout, place.text('in.csv'));
-  t.is(lossless.stderr.match(/warning: .*formulas, such as "=1\+1".*--spreadsheet/g)?.length, 1);
-  const escaped = await place.run([...csv, '--spreadsheet']);
-  t.is(escaped.stdout, "id,note\n1,'=1+1\n2,-12.5\n3,'@A1\n");
-  t.notRegex(escaped.stderr, /warning/);
+  const undecided = await place.run(csv);
+  t.like(undecided, { code: 4, stdout: 'id,note\n2,-12.5\n3,@A1\n' });
+  t.regex(oneLine(undecided.stderr), /as a formula; pass --spreadsheet .* --no-spreadsheet/);
+  t.like(await place.run([...csv, '--no-spreadsheet']), { code: 0, stdout: place.text('in.csv') });
+  t.like(await place.run([...csv, '--spreadsheet']), {
+    code: 0,
+    stdout: "id,note\n1,'=1+1\n2,-12.5\n3,'@A1\n",
+  });
+});
+
+test.serial('the engine and plain Python reject the same formulas', async (t) => {
+  const kept = ['-12.5', '+49 (30) 1234-5', '@ada see f(x)', '- item', '=>', '====', 'a=f(x)', '='];
+  const run = ['=A1', ' \t=1+1', '@SUM(1)', '-LOG10(2)', "+cmd|' /c x'!A0", '==f(1)', '="a"'];
+  const place = new Place(t);
+  const records = [...run, ...kept].map((note) => JSON.stringify({ note, hidden: '=1' }));
+  place.write('in.jsonl', `${records.join('\n')}\n`);
+  place.write(
+    'copy_notes.py',
+    "import rainstorm\nrainstorm.jsonl('in.jsonl').to('out.csv', columns=['note'])\nrainstorm.run()\n",
+  );
+  const expected = `note\n${kept.join('\n')}\n`;
+  t.is((await place.run(['run', 'copy_notes.py'])).code, 4);
+  t.is(place.text('out.csv'), expected);
+  t.regex((await place.run(['verify', 'copy_notes'])).stdout, /PROVED/);
+  // A retry must not take the results for input.
+  t.regex((await place.run(['dlq', 'retry', 'copy_notes'])).stderr, /7 of 7 records failed again/);
+  t.is(place.text('out.csv'), expected);
+  rmSync(place.path('out.csv'));
+  const env = { ...process.env, PYTHONPATH: join(projectRoot, 'operators') };
+  t.is(spawnSync('python3', ['-B', 'copy_notes.py'], { cwd: place.dir, env }).status, 4);
+  t.is(place.text('out.csv'), expected);
 });
 
 test.serial('formulas are also found behind a line-protocol operator', async (t) => {
@@ -94,8 +121,9 @@ test.serial('formulas are also found behind a line-protocol operator', async (t)
   place.write('in.txt', '=F(1,2)\n-3\n');
   const job = (sink: object) =>
     place.job({ sources: ['in.txt'], stages: [same], sink: { format: 'csv', ...sink } });
-  t.regex(await place.done(t, job({ file: 'out.csv' })), /warning: .*formulas/);
-  t.regex(place.text('out.csv'), /^[^,]+,"=F\(1,2\)"\n[^,]+,-3\n$/);
+  t.is((await place.run(job({ file: 'out.csv' }))).code, 4);
+  t.regex(place.text('out.csv'), /^[^,]+,-3\n$/);
+  t.regex((await place.run(['verify', 'job'])).stdout, /PROVED/);
   await place.done(t, job({ file: 'hydfs:out', spreadsheet: true }));
   t.regex((await place.run(['fs', 'cat', 'out'])).stdout, /^[^,]+,"'=F\(1,2\)"\n[^,]+,-3\n$/);
   const wrong = await place.run(job({ file: 'out.txt', format: 'kv', spreadsheet: true }));
@@ -150,9 +178,9 @@ test.serial('results are not appended to a file with unrelated columns', async (
 
 test.serial('a new field is an error when appending to a HyDFS file', async (t) => {
   const place = placeWith(t, WITH_EXTRA, 'id,extra\n=1,\n2,a\n');
-  const sink = { file: 'hydfs:out', format: 'csv', again: 'append' };
+  const sink = { file: 'hydfs:out', format: 'csv', again: 'append', spreadsheet: false };
   const job = place.job({ sources: ['in.csv'], stages, sink });
-  t.regex(await place.done(t, job), /warning: .*formulas/);
+  await place.done(t, job);
   place.write('in.csv', 'id,extra\n3,\n');
   await place.done(t, job);
   place.write('in.csv', 'id,extra\n4,b\n');
@@ -170,11 +198,11 @@ test.serial('a followed job adds a column to its file while it runs', async (t) 
   );
   await place.untilLines(2, 'out.csv');
   t.is(place.text('out.csv'), 'id\n1\n');
-  appendFileSync(place.path('in.csv'), '=2,a\n');
-  await until(() => /warning: .*formulas/.test(running.stderr()), { what: 'the warning' });
+  appendFileSync(place.path('in.csv'), '2,a\n');
+  await place.untilLines(3, 'out.csv');
   running.interrupt();
   t.is((await running.ended).code, 0);
-  t.is(place.text('out.csv'), 'id,a\n1,\n=2,x\n');
+  t.is(place.text('out.csv'), 'id,a\n1,\n2,x\n');
 });
 
 test.serial('a followed job fails on a new field once it has printed its header', async (t) => {

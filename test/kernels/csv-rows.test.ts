@@ -78,7 +78,7 @@ test('more fields than a CSV file may have are an error', (t) => {
   t.throws(() => convert([`{${fields.join(', ')}}`]), { code: 'RESULT_COLUMNS_TOO_MANY' });
 });
 
-test('formulas are noted or escaped; numbers and lone signs are neither', (t) => {
+test('formulas are escaped on request; numbers and lone signs never are', (t) => {
   const harmless = [
     -1,
     '-12.5',
@@ -93,13 +93,11 @@ test('formulas are noted or escaped; numbers and lone signs are neither', (t) =>
     ' - ',
   ];
   const plain = cells(harmless);
-  t.is(plain.rows.formula, null);
   t.is(cells(harmless, { escapesFormulas: true }).csv, plain.csv);
   for (const formula of ['=1+1', '+1-555-0100', '-2+3', '@SUM(1;2)', '\t=A1', ' =1+1', ' \t @A1']) {
-    t.like(cells([formula]), { csv: `a\n${formula}\n`, rows: { formula } });
+    t.is(cells([formula]).csv, `a\n${formula}\n`);
     t.like(cells([formula], { escapesFormulas: true }), {
       csv: `a\n'${formula}\n`,
-      rows: { formula: null },
     });
   }
   t.is(convert(['{"=a,b": 1}'], { escapesFormulas: true }).csv, `"'=a,b"\n1\n`);

@@ -227,7 +227,7 @@ class Stream(Results):
         keep: Literal['all', 'last'] | None = None,
         key: str | Sequence[str] | None = None,
         types: Mapping[str, str] | None = None,
-        spreadsheet: bool = False,
+        spreadsheet: bool | None = None,
         again: Literal['append'] | None = None,
         apply: bool = False,
         typed: bool = False,
@@ -249,7 +249,8 @@ class Stream(Results):
             keep: 'last' keeps only the newest result of each key, and lets steps return `rainstorm.Delete(key)`.
             key: The fields that identify a result for `keep='last'`. By default, those of the last aggregate.
             types: For Parquet or a new PostgreSQL table, the types of columns, as in `{'price': 'decimal(9,2)'}`.
-            spreadsheet: For CSV, write cells that a spreadsheet would run as formulas as text.
+            spreadsheet: For CSV, True escapes cells that a spreadsheet would run as formulas, and False keeps them.
+                By default, their rows are dead letters.
             again: 'append' lets a new run call the function although an earlier run has delivered results to it.
             apply: For the changes of a table or a query: apply them, so that the sink has the current rows.
             typed: Give a function `Decimal`, `datetime` and the other types of the fields, instead of their JSON forms.
@@ -281,9 +282,10 @@ class Stream(Results):
             'keyBy': names_in('key=', key),
             'partitionBy': names_in('partition_by=', partition_by),
             'types': declared_types,
-            'spreadsheet': spreadsheet,
         }
         options = {name: value for name, value in options.items() if value}
+        if spreadsheet is not None:
+            options['spreadsheet'] = bool(spreadsheet)
         if (header, delimiter, compression) != (None, None, None):
             from .text_options import text_options
 

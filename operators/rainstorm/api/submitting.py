@@ -335,9 +335,11 @@ def _option_words(options: Mapping[str, Any]) -> Iterator[str]:
     """The engine checks the names and the values."""
     for keyword, value in options.items():
         option = '--' + keyword.rstrip('_').replace('_', '-')
-        if value is None or value is False:
+        if keyword == 'spreadsheet' and value is False:
+            yield '--no-spreadsheet'
+        elif value is None or value is False:
             continue
-        if value is True:
+        elif value is True:
             yield option
         elif isinstance(value, Mapping):
             pairs = [f'{name}={_text(each)}' for name, each in value.items()]

@@ -15,6 +15,21 @@ if TYPE_CHECKING:
     from typing import Any
 
 _needs_quotes = re.compile('[,"\r\n]').search
+_signed = re.compile('[ \t\r\n]*([=+@-])(.*)', re.DOTALL).match
+
+
+def runs_as_formula(cell: Any) -> bool:
+    """Whether a spreadsheet would run it. `src/kernels/formulas.ts` states the rule."""
+    signed = _signed(cell) if isinstance(cell, str) else None
+    if signed is None:
+        return False
+    sign, rest = signed.groups()
+    if sign == '=' and re.match(' *[^ \t\r\n=<>)/;:,]', rest):
+        return True
+    if re.search('![^ \t\r\n]', rest.partition('|')[2]):
+        return True
+    code = re.split('[ \t\r\n]', rest)[0] if sign == '@' else rest
+    return bool(re.search(r'[A-Za-z][0-9]{0,3}\(', code))
 
 
 def quoted(text: str) -> str:

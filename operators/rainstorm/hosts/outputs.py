@@ -9,8 +9,9 @@ from __future__ import annotations
 import os
 
 from .._encoding import Unreadable
+from .._report import say
 from .._warnings import warn
-from ..formats.csv_rows import all_columns, csv_line, row_values
+from ..formats.csv_rows import all_columns, csv_line, row_values, runs_as_formula
 from ..formats.result_fields import ABSENT, fields_of
 from ..graph.aggregate import Aggregate
 from ..graph.nodes import Source
@@ -41,8 +42,8 @@ def is_plain_file(sink: Sink) -> bool:
     is_from_to = sink in sink.inputs[0].readers  # which has always written JSON Lines under a name such as shop.db
     if not is_from_to and _extension(sink) not in TEXT_EXTENSIONS:
         return False
-    has_known_options = sink.options.keys() <= {'format', 'columns', 'keep', 'keyBy', 'apply', 'ofQuery'}
-    return has_known_options and _format_of(sink) in ('csv', 'json', 'jsonl')
+    has_known_options = sink.options.keys() <= {'format', 'columns', 'keep', 'keyBy', 'apply', 'ofQuery', 'spreadsheet'}
+    return has_known_options and not sink.options.get('spreadsheet') and _format_of(sink) in ('csv', 'json', 'jsonl')
 
 
 def _is_compressed(sink: Sink) -> bool:
@@ -71,6 +72,7 @@ class OutputFile:
         if self.columns and self.format != 'csv':
             raise Unreadable(f"cannot write {path}: JSON Lines has no columns; remove columns=, or pass format='csv'")
         self._sink = sink
+        self.rejected = 0  # results with a formula
         self.table: LatestLines | None = None
         if sink.options.get('keep') == 'last':
             from . import latest
@@ -120,7 +122,7 @@ class OutputFile:
             if unseen is None:
                 unseen = list(range(len(values)))
             unseen = [place for place in unseen if values[place] is ABSENT]
-            yield csv_line(values)
+            yield self._row(values)
         for name in (self.columns[place] for place in unseen or ()):
             warn(f'column {name}', f'the column {name!r} of {self.path} is empty, because no result has that field')
 
@@ -129,7 +131,7 @@ class OutputFile:
         headers = () if known else _input_headers(self._sink, inputs)
         columns = list(dict.fromkeys([*known, *all_columns(self._results(), headers)]))
         yield csv_line(columns)
-        yield from (csv_line(row_values(fields, columns, is_selection=False)) for fields in self._results())
+        yield from (self._row(row_values(fields, columns, is_selection=False)) for fields in self._results())
 
     def _results(self) -> Iterator[dict[str, Any]]:
         self.file.seek(0)
@@ -139,6 +141,18 @@ class OutputFile:
                 shown = line.decode('utf-8', 'replace').rstrip()[:200]
                 raise Unreadable(f'cannot write {self.path}: a CSV row needs a dictionary, but a result is {shown}')
             yield fields
+
+    def _row(self, values: Sequence[Any]) -> bytes:
+        """Empty for a result that fails because it has a formula."""
+        line = csv_line(values)
+        if 'spreadsheet' in self._sink.options or not any(map(runs_as_formula, values)):
+            return line
+        if not self.rejected:
+            shown = line.decode('utf-8', 'replace').rstrip()[:200]
+            remedy = 'pass spreadsheet=True to to() to escape such cells, or False to write them as they are'
+            say(f'{self.path} lacks the rows with a cell that a spreadsheet would run, such as {shown!r}; {remedy}')
+        self.rejected += 1
+        return b''
 
 
 def _known_columns(sink: Sink, inputs: Sequence[tuple[Source, str]]) -> Sequence[str]:

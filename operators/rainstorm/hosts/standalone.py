@@ -134,6 +134,7 @@ def _write(graph: Graph, files: Sequence[str], out: BinaryIO) -> bool:
             return True
         for sink, file in writer.files.items():
             file.complete(paths, writer.sinks[sink].fields)
+            failures += file.rejected
         for output in writer.outputs():
             output.commit()
         check_failures(failures, graph.max_dead_letters)

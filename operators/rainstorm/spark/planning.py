@@ -106,7 +106,7 @@ def check_sink(sink: Sink) -> None:
     extension = os.path.splitext(path)[1].lower()
     if _is_connector(path):
         raise RefusedError(f'the sink {sink.label} is not a folder, and Spark writes only folders; give it a path')
-    if options.get('keep') == 'last' or options.keys() & {'types', 'spreadsheet'}:
+    if options.get('keep') == 'last' or 'types' in options or options.get('spreadsheet'):
         raise RefusedError(f'the sink {sink.label} has keep=, types= or spreadsheet=, which Spark lacks; remove it')
     if options.get('header') is False or options.keys() & {'delimiter', 'compression'}:
         raise RefusedError(f'the sink {sink.label} sets a header, delimiter or compression; remove that for --spark')

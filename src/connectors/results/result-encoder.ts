@@ -119,12 +119,11 @@ class RecordEncoder implements ResultEncoder {
   }
 
   warnings(): OutputWarning[] {
-    const { fields, unseenColumns, formula, width } = this.#rows;
+    const { fields, unseenColumns, width } = this.#rows;
     const selected = unseenColumns.filter((name) => this.#sink.columns.includes(name));
     return [
       ...selected.map((name) => unseenColumnWarning(name, fields, this.#sink.columns)),
       ...(width === 0 ? [NO_COLUMNS_WARNING] : []),
-      ...formulaWarnings(formula),
     ];
   }
 }
@@ -158,8 +157,7 @@ class LineEncoder implements ResultEncoder {
   }
 
   warnings(): OutputWarning[] {
-    const escaped = this.#cells?.hasEscapedLineBreak === true ? [LINE_BREAK_WARNING] : [];
-    return [...escaped, ...formulaWarnings(this.#cells?.formula ?? null)];
+    return this.#cells?.hasEscapedLineBreak === true ? [LINE_BREAK_WARNING] : [];
   }
 }
 
@@ -204,10 +202,4 @@ function unseenColumnWarning(
   const hint = meant === null ? '' : `; did you mean '${meant}'?`;
   const message = `the column '${column}' is empty, because no result so far has that field (their fields are: ${shown})${hint}`;
   return { topic: `column ${column}`, message };
-}
-
-function formulaWarnings(formula: string | null): OutputWarning[] {
-  if (formula === null) return [];
-  const message = `the CSV output has cells that a spreadsheet would run as formulas, such as ${JSON.stringify(formula)}; to write them as text, use --spreadsheet (\`spreadsheet: true\` in a job file's sink)`;
-  return [{ topic: 'formulas', message }];
 }

@@ -91,6 +91,7 @@ export async function reasonToRerun(
 
 function canRetryAlone(letter: DeadLetterLine, isOver: boolean): boolean {
   if (isOfEnd(letter)) return false; // the failure came after the last record
+  if (letter.resend?.isResult) return false;
   if (hasPayload(letter)) return !isOver;
   return !hasGoneOn(letter); // otherwise the steps that it has passed would see it twice
 }

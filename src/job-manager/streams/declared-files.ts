@@ -116,7 +116,7 @@ export function declaredSink(spec: JobSpec, { options }: DescribedSink, path: st
     ...(options.ofQuery === true && { ofQuery: true }),
     ...(options.partitionBy && { partitionBy: options.partitionBy }),
     ...(options.types && { types: options.types }),
-    ...(options.spreadsheet === true && { spreadsheet: true }),
+    ...(typeof options.spreadsheet === 'boolean' && { spreadsheet: options.spreadsheet }),
   };
 }
 

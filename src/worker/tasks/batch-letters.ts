@@ -50,10 +50,12 @@ export interface FailedBatch {
 }
 
 const NO_KEY = new Uint8Array(0);
+const HAS_FORMULA =
+  'returned a cell that a spreadsheet would run as a formula; pass --spreadsheet to escape such cells, or --no-spreadsheet to write them as they are (on a sink, set spreadsheet to true or false)';
 
 export class BatchLetters {
   readonly #options: BatchLettersOptions;
-  /** Distinguishes the letters of a query's markers, which may all have one position. */
+  /** Distinguishes the letters of a query's markers and of rejected results, which may all have one position. */
   #markerLetters: number;
 
   constructor(options: BatchLettersOptions) {
@@ -93,6 +95,21 @@ export class BatchLetters {
       return this.#detached(failure, await names.idOf(block, 0), 0);
     });
     return Promise.all(letters);
+  }
+
+  /** Letters for the results of the batch at `position` that a spreadsheet would run. */
+  ofFormulas(position: number, results: readonly Uint8Array[] = []): StagedDeath[] {
+    const { clock, stageName, index } = this.#options;
+    return results.map((value) => ({
+      id: taskLetterId(stageName, index, [position, 0, 0, this.#markerLetters++]),
+      key: NO_KEY,
+      value,
+      reason: HAS_FORMULA,
+      trace: '',
+      at: clock.wall(),
+      step: 'the CSV output',
+      resend: { input: 0, isResult: true },
+    }));
   }
 
   async #ofInput(

@@ -228,7 +228,10 @@ export class BatchWork {
     const staged: StagedBatch = {
       inputs,
       outputs: built.outputs,
-      deaths: await this.#deadLetters(prepared, answer, from),
+      deaths: [
+        ...(await this.#deadLetters(prepared, answer, from)),
+        ...this.#letters.ofFormulas(prepared.position + from, built.rejected),
+      ],
       keep: this.#keepsInputs ? await this.#inputsToReplay(prepared, answer, from) : null,
       ...(changes && { changes }),
       ...(counted && { counted }),
@@ -276,6 +279,7 @@ export class BatchWork {
     const counted = [...(finalAnswer.counted ?? [])];
     const outputs: StagedOutput[] = [];
     let missing: readonly number[] = [];
+    const rejected: StagedDeath[] = [];
     let emitted = 0;
     let results = 0;
     for (const chunk of finalAnswer.outputs) {
@@ -285,12 +289,14 @@ export class BatchWork {
       missing = built.missing.map((count, field) => count + (missing[field] ?? 0));
       emitted += this.#builder.hasSections ? built.out : chunk.count;
       results += built.out;
+      for (const letter of this.#letters.ofFormulas(this.#position, built.rejected))
+        rejected.push(letter);
     }
     await this.#storeWarnings(counted);
     // The lines for a sink include column types and the boundaries of transactions, which are not results.
     const tuplesOut = this.#outputs.shape.kind === 'lines' ? results : emitted;
     const counts = { tuplesIn: 0, tuplesOut, filtered: 0, missing };
-    const deaths = await this.#letters.last(finalAnswer.failed, emitted);
+    const deaths = (await this.#letters.last(finalAnswer.failed, emitted)).concat(rejected);
     return { inputs: [], outputs, deaths, keep: null, counted, ...counts, isLast: true };
   }
 

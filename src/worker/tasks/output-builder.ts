@@ -59,6 +59,8 @@ export interface BuiltOutputs {
   /** For each key field, how many outputs lacked it. */
   readonly missing: readonly number[];
   readonly counted?: readonly NamedCount[];
+  /** The results that were left out of a CSV sink, because they have a formula. */
+  readonly rejected?: readonly Uint8Array[] | undefined;
 }
 
 interface OutputBuilderOptions {
@@ -151,15 +153,16 @@ export class OutputBuilder {
     const { kernels } = this.#context.services;
     const result = await kernels.run('sink', { ...this.#kernelInput(answered), ...shape });
     if (result.kind === 'mismatch') throw await this.#invalidAnswer(answered.block, result);
-    const { bytes, compressed, lines: out, filtered, missing } = result;
+    const { bytes, compressed, lines: out, filtered, missing, rejected } = result;
     const outputs = bytes.length === 0 ? [] : [{ port: 0, count: out, bytes, compressed }];
-    if (!this.#isPassThrough) return { outputs, out, filtered, missing };
+    if (!this.#isPassThrough) return { outputs, out, filtered, missing, rejected };
 
     // A pass-through stage filters nothing, so any input without a result is the boundary of a transaction.
     const extraGroupRows = mayBeEncoded ? countExtraGroupRows(answers) : 0;
     const boundaries = extraGroupRows === 0 ? filtered : inputCount + extraGroupRows - out;
     const counted = nonZeroCounts({ marks: boundaries, boundaries, packed: extraGroupRows });
-    return { outputs, out, filtered: boundaries, missing, ...(counted.length > 0 && { counted }) };
+    const built = { outputs, out, filtered: boundaries, missing, rejected };
+    return { ...built, ...(counted.length > 0 && { counted }) };
   }
 
   /** Sends every output to one task of each consumer stage. */

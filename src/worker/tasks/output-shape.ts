@@ -9,6 +9,7 @@ export type OutputShape =
       readonly format: SinkFormat;
       readonly columns: readonly string[];
       readonly objectsOnly?: boolean;
+      readonly formulaColumns?: readonly string[];
       readonly log: LogFormat;
       readonly controls: boolean;
       readonly compressesCopy: boolean;

@@ -337,7 +337,16 @@ function sinkShape({ plan, attempt }: TaskContext): OutputShape {
   const keys = { log: logFormat(output), keyBy, keysByValue: matchesKeysByValue(output) };
   // Other sinks of tables need the keys, to count the results that lack one.
   const omitsKeys = isTable(output.sink) && Boolean(apply || ofQuery);
-  const lines = { kind: 'lines', controls, compressesCopy, omitsKeys, ...keys } as const;
+  const rejectsFormulas = format === 'csv' && output.sink.spreadsheet === undefined;
+  const formulas = rejectsFormulas && { formulaColumns: columns };
+  const lines = {
+    kind: 'lines',
+    controls,
+    compressesCopy,
+    omitsKeys,
+    ...keys,
+    ...formulas,
+  } as const;
   // A table selects its columns itself.
   if (header === undefined)
     return { ...lines, format, columns: isTable(output.sink) ? [] : columns };
