@@ -119,6 +119,7 @@ test('a job goes without an undeclared project that cannot be uploaded', async (
     const { paths, python, warnings } = await uploaded(root);
     t.deepEqual([paths, python?.project], [['job.py', 'rates.csv', 'rates.py'], undefined]);
     t.regex(String(warnings), cause);
+    t.true(python?.omitted.includes('model.bin'), 'so the job fails if it looks for that file');
   }
 });
 
