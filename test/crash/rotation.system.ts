@@ -24,6 +24,7 @@ const TICK_MS = 10;
 const UNREAD_LINES_MAX = 200;
 const JOB = `
 name: log
+onGap: skip # a log that is deleted while the job is dead may have had more lines
 sources: [{ file: app.log, follow: true }]
 stages: [{ name: same, type: transform, run: identity }]
 sink: { file: out.txt, format: value }

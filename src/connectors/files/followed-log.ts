@@ -14,8 +14,8 @@
  *     same offset, and then from the start of the truncated file.
  * R3  No record spans two files, and no record is made of a partial line that may still be
  *     completed. `last-line.ts` decides that for the newest file.
- * R4  No unread line is passed over, unless the job skips gaps. A file that is gone when the reader
- *     resumes may have grown, so the reader does not continue with a later one. Nor does it after
+ * R4  No unread line is passed over, unless the job skips gaps. A file that disappears while it is not
+ *     open may have grown first, so the reader does not continue with a later one. Nor does it after
  *     a truncation without a copy, unless it had read to the end.
  */
 import { type Clock, fault, type Logger, present } from '../../core/index.ts';
@@ -239,7 +239,7 @@ export class FollowedLog {
       return lostLine;
     }
     const copy = await this.#search.among((files) => this.#search.findRotated(place, files));
-    if (copy === null) await this.#lose(place, { hasGap: false });
+    if (copy === null) await this.#lose({ ...place, hasLeft: true }, { hasGap: false });
     else this.#files = [...this.#files, copy.file];
     const { path, log } = this.#options;
     log.info('a followed log was truncated', { path, hasCopy: copy !== null });
@@ -247,7 +247,8 @@ export class FollowedLog {
   }
 
   /** For a position whose file was not found. Before the first record, no content identifies that file. */
-  async #isGone({ offset, identity }: GenerationPlace): Promise<boolean> {
+  async #isGone({ offset, identity, hasLeft }: GenerationPlace): Promise<boolean> {
+    if (hasLeft) return false;
     if (offset > 0) return true;
     if (identity.inode === NO_FILE.inode) return false;
     return this.#search.among(async ({ live, rotated }) => {
@@ -293,6 +294,7 @@ export class FollowedLog {
       if (live?.inode === newest.place.identity.inode) return null;
       const rest = await this.#takeFrom(newest, wanted); // R1: written before it was rotated
       if (rest !== null || this.#files !== files) return rest ?? 'changed';
+      newest.noteLeft();
     }
     const begun = await this.#search
       .among((files) => this.#beginNext(files, wanted))

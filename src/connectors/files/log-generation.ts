@@ -46,6 +46,8 @@ export interface GenerationPlace extends TextPosition {
   readonly hasGrown?: true;
   /** The file is known to have further records. */
   readonly hasMore?: true;
+  /** It was read to its end after it had left the path of its log, so nothing is lost if it disappears. */
+  readonly hasLeft?: true;
 }
 
 /**
@@ -217,6 +219,11 @@ export class LogGeneration {
     return { ...this.#place, offset, crc };
   }
 
+  /** Call it when a read has found no more in a file that is no longer at the path of its log. */
+  noteLeft(): void {
+    if (!this.hasUnfinished) this.#place = { ...this.#place, hasLeft: true };
+  }
+
   /** The file will not grow, so any remaining text is its last record. */
   finish(): void {
     this.#isFinished = true;
@@ -352,7 +359,7 @@ export class LogGeneration {
   }
 
   #advance(text: Uint8Array): void {
-    const { offset, crc, recordStart, hasMore, ...place } = this.#place;
+    const { offset, crc, recordStart, hasMore, hasLeft, ...place } = this.#place;
     this.#place = { ...place, offset: offset + text.length, crc: crc32(text, crc) };
     if (this.#hasMore) this.#place = { ...this.#place, hasMore: true };
     if (this.#options.records.source.queriedAs === undefined) return;
