@@ -159,7 +159,7 @@ test.serial(
     appendFileSync(`${path}.1`, 'the last words');
     await place.untilLines(6);
     running.interrupt();
-    t.is((await running.ended).code, 0, running.stderr());
+    t.is((await running.ended).code, 4, running.stderr());
     t.deepEqual(place.lines(), [
       'one',
       'two',

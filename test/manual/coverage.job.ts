@@ -58,7 +58,8 @@ test('every command has a row in the command reference', (t) => {
 
 test('the manual names every option, and no option that does not exist', (t) => {
   const named = new Set(pages.flatMap(({ text }) => codeSpans(text).join(' ').split(' ')));
-  const ours = Object.values(options).map(({ form }) => /--[\w-]+/.exec(form)?.[0]);
+  const forms = [...Object.values(options).map(({ form }) => form), '--no-spreadsheet'];
+  const ours = forms.map((form) => /--[\w-]+/.exec(form)?.[0]);
   const ofOtherPrograms = ['--no-index', '--profile', '--find-links', '--py-files', '--subjects'];
   t.deepEqual(
     [...named].filter((word) => word.startsWith('--') && !ofOtherPrograms.includes(word)).sort(),
