@@ -156,8 +156,14 @@ export interface SubmitRequest {
   readonly replaceRows?: true | undefined;
   /** Refuse a new query if one of its files lacks a column that it reads. */
   readonly requireColumns?: true | undefined;
-  /** Refuse a run with `again: new-files` if a loaded file has changed other than by growing. */
+  /** Refuse a run with `again: new-files` if a loaded file has changed other than by growing, even if it upserts. */
   readonly requireUnchanged?: true | undefined;
+  /** Such a run takes a changed file for a new one. */
+  readonly loadChanged?: true | undefined;
+  /** What it does with a file that equals another one of its folder. */
+  readonly copies?: 'load' | 'skip' | undefined;
+  /** A scheduled run starts with empty state, and closes its windows at its end. */
+  readonly stateless?: true | undefined;
   /** Change nothing, and answer with the plan. */
   readonly dryRun?: true | undefined;
   /** The id of the savepoint that a new job starts from. The client has already stored it under `id`. */
@@ -305,6 +311,9 @@ export const submitRequest = z.strictObject({
   replaceRows: z.literal(true).optional(),
   requireColumns: z.literal(true).optional(),
   requireUnchanged: z.literal(true).optional(),
+  loadChanged: z.literal(true).optional(),
+  copies: z.enum(['load', 'skip']).optional(),
+  stateless: z.literal(true).optional(),
   dryRun: z.literal(true).optional(),
   manifest: manifestSchema.optional(),
   uploads: z.array(uploadSchema).readonly().optional(),

@@ -41,6 +41,7 @@ const OPTION_GROUPS: Readonly<Record<string, readonly FlagName[]>> = {
     'emit',
   ],
   'Reject bad input': ['strict', 'maxDeadLetters', 'onGap', 'requireColumns', 'requireUnchanged'],
+  'Load on a schedule': ['loadChanged', 'loadCopies', 'skipCopies', 'stateless'],
   'Pass settings to the code': ['param', 'dropParam', 'args', 'env'],
   'Replicate and repair': [
     'voters',

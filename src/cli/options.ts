@@ -150,8 +150,12 @@ export const options = {
   requireColumns: flag('--require-columns', 'refuse a file that lacks a column of the query'),
   requireUnchanged: flag(
     '--require-unchanged',
-    'refuse a file that was edited after it was loaded',
+    'refuse a file that was edited after it was loaded, even for an upsert',
   ),
+  loadChanged: flag('--load-changed', 'load a file again, whole, if it has new content'),
+  loadCopies: flag('--load-copies', 'load a new file even if it equals another one'),
+  skipCopies: flag('--skip-copies', 'skip a new file that equals another one'),
+  stateless: flag('--stateless', 'start each scheduled run empty, and close its windows'),
   strict: flag('--strict', 'fail if any record was late or went to the dead-letter queue'),
   maxDeadLetters: count('--max-dead-letters N', 'exit with 0 despite up to N failed records'),
   spark: text('--spark MASTER', 'run the job on Apache Spark, as in spark://HOST:7077'),

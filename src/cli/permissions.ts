@@ -1,10 +1,14 @@
 import type { SubmitRequest } from '../api/index.ts';
+import { fault } from '../core/index.ts';
 import type { Flags } from './options.ts';
 
 /** What the options of a run allow. One that is not given is left out, because an older node would reject its name. */
 export function permissionsOf(flags: Flags): Omit<SubmitRequest, 'spec'> {
   const { overwrite, restart, to, dropState, keepState, replaceRows, dryRun } = flags;
-  const { requireColumns, requireUnchanged } = flags;
+  const { requireColumns, requireUnchanged, loadChanged, loadCopies, skipCopies, stateless } =
+    flags;
+  if (loadCopies && skipCopies)
+    throw fault('USAGE', { problem: 'pass only one of --load-copies and --skip-copies' });
   return {
     overwrite,
     restart,
@@ -13,6 +17,9 @@ export function permissionsOf(flags: Flags): Omit<SubmitRequest, 'spec'> {
     ...(replaceRows && { replaceRows }),
     ...(requireColumns && { requireColumns }),
     ...(requireUnchanged && { requireUnchanged }),
+    ...(loadChanged && { loadChanged }),
+    ...((loadCopies || skipCopies) && { copies: loadCopies ? 'load' : 'skip' }),
+    ...(stateless && { stateless }),
     ...(dryRun && { dryRun }),
     ...(to !== undefined && { ownOnly: true }),
   };

@@ -101,6 +101,7 @@ export { type Connection, connect, Outage } from './external/outage.ts';
 export { REASON_CHARS_MAX, RejectedRecords } from './external/rejected-records.ts';
 export { inRound } from './external/round.ts';
 export { afterTime, logFileAt } from './files/log-folder.ts';
+export { withoutCompressionSuffix } from './files/rotated-names.ts';
 export { HydfsSink } from './hydfs/hydfs-sink.ts';
 export { openLocalInput } from './local-input.ts';
 export {
@@ -174,18 +175,20 @@ export { earlierTable, tableOf } from './results/result-table.ts';
 export { type Chunks, wholeLines } from './results/whole-lines.ts';
 export type { Selection as S3Selection } from './s3/find-objects.ts';
 export {
+  type EarlierInput,
   filesRead,
   firstLocation,
   type ListedFile,
   lookAt,
   placeInList,
   readInputList,
+  replaceInputList,
   resolveInputLists,
 } from './sets/input-list.ts';
 export { InputNames } from './sets/input-names.ts';
 export { findFiles, isEmptyLocalSet, listFiles, tableFiles } from './sets/list-files.ts';
 export { storedLogs, storeLogs } from './sets/log-list.ts';
-export { type RepeatingFile, repeatingFiles } from './sets/repeated-rows.ts';
+export { allLogsOf } from './sets/log-names.ts';
 export { readSeen, type SeenFile, SeenFiles, storeSeen } from './sets/seen-files.ts';
 export { type SkippedFolders, skipFolders, skippableFolders } from './sets/skipped-partitions.ts';
 export { tableColumns, withPartitionColumns } from './sets/table-columns.ts';

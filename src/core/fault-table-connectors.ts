@@ -60,7 +60,37 @@ export const connectorFaults = {
   LOADED_FILE_CHANGED: {
     domain: 'user',
     exit: 2,
-    says: '{file} has changed since it was loaded, and this run could add its rows to {url} a second time; to reload from the files that are there now, pass {option}; to add only the rows that failed, move the file away and put them into a new one; if all of its rows are new, rename it',
+    says: '{file} has changed since it was loaded, and this run could add its rows to {url} a second time; to reload from the files that are there now, pass {option}; to add only the rows that failed, move the file away and put them into a new one; if all of its rows are new, rename it or pass --load-changed',
+  },
+  LOADED_FILE_COPIED: {
+    domain: 'user',
+    exit: 2,
+    says: '{file} has the same content as {original}; if it is a copy, remove it or pass --skip-copies; if its rows count too, pass --load-copies',
+  },
+  LOADED_LINE_PARTIAL: {
+    domain: 'user',
+    exit: 2,
+    says: 'an earlier run read the last line of {file} before it was complete, so {url} has a wrong result; to reload from the files that are there now, pass {option}; or correct that result yourself, and replace the file by a new one that has only the later lines',
+  },
+  LOADED_ROWS_GONE: {
+    domain: 'user',
+    exit: 2,
+    says: '{url} lacks what the previous run wrote, as after a deletion or a restore from a backup; to load all input again, {reload}; to add only the new input, pass --restart',
+  },
+  EXPORT_EXISTS: {
+    domain: 'user',
+    exit: 2,
+    says: '{file} has messages that an earlier run exported, and no run reads them again; choose another file, add to it with `again: append` in a job file, or replace it with --overwrite',
+  },
+  RUN_STATE_UNSUPPORTED: {
+    domain: 'user',
+    exit: 2,
+    says: '{name} cannot keep its state for the next run: {problem}; if the input of each run is complete by itself, pass --stateless',
+  },
+  RUN_STATE_MISSING: {
+    domain: 'user',
+    exit: 2,
+    says: '{name} cannot continue its earlier runs: {problem}; to load all input again, {reload}; if the input of each run is complete by itself, pass --stateless',
   },
   TABLE_HAS_ROWS: {
     domain: 'user',
@@ -70,7 +100,7 @@ export const connectorFaults = {
   LOAD_HISTORY_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: '{url} has rows, but no earlier run of {name} is known here, so its files could be loaded a second time; use the folder, --data and --name of the earlier runs, or pass --restart once if none of the files is loaded yet',
+    says: '{url} has rows, but no earlier run of {name} is known here, so input could be loaded a second time, or totals replaced by partial ones; use the folder, --data and --name of the earlier runs, or pass --restart once if none of the input is loaded yet',
   },
   LOAD_INCOMPLETE: {
     domain: 'user',

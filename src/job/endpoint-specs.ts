@@ -222,6 +222,8 @@ export interface SinkSpec extends QuerySink, TextOptions {
   readonly apply?: boolean | undefined;
   /** With `apply` and no step in between: the source's own definitions of its columns. Set when the job is accepted. */
   readonly mirrored?: MirroredColumns | undefined;
+  /** A scheduled run maintains it, and continues its rows instead of emptying it. */
+  readonly keepsEarlierRows?: true | undefined;
   /** The job whose table this one continues after a savepoint (`connectors/sql/table-owner.ts`). */
   readonly ownedBy?: string | undefined;
   /** The jobs from which its first transaction may take the table. Without them, it takes the table from any when it starts. */

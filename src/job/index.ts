@@ -103,7 +103,6 @@ export {
   DEFAULT_TRAITS,
   forgetsRecords,
   isTable,
-  type StoredTraits,
   storedTraits,
   type Traits,
   traitsOf,
@@ -183,6 +182,7 @@ export {
   earlierFileName,
   earlierLettersFileName,
   earlierRowsFileName,
+  earlierStateFileName,
   earlierTableFileName,
   exportedFileName,
   inputLogFileName,
@@ -233,7 +233,6 @@ export {
   isLastStage,
   isStateful,
   type JobPlan,
-  type PlannedEdge,
   type PlannedStage,
   planJob,
   producersOf,
@@ -250,7 +249,6 @@ export {
   ARG_LENGTH_MAX,
   jobSpecJsonSchema,
   PROCESSES_MAX,
-  RESERVED_STAGE_NAMES,
   STAGE_TYPES,
   STAGES_MAX,
   sinkSettings,
@@ -268,6 +266,7 @@ export {
 export {
   ALL_ROWS,
   allSinksOf,
+  continuesRows,
   FOLDER_CONNECTOR,
   isFolderSink,
   isUpsert,
@@ -287,7 +286,6 @@ export {
 export {
   type AutoscaleSpec,
   type JobSpec,
-  type OperatorCandidate,
   type OutputLogging,
   operatorCandidates,
   type StageProtocol,
@@ -297,7 +295,6 @@ export {
 } from './job-spec.ts';
 export { type LateCount, lateCounts, sumOfLate } from './late-counts.ts';
 export {
-  FILE_NAME_BYTES_MAX,
   type FileLocation,
   formatLocation,
   hidePasswords,
@@ -305,7 +302,6 @@ export {
   LOCAL_PATH_BYTES_MAX,
   type Location,
   locationKey,
-  locationProblem,
   parseLocation,
   refusePassword,
   storedName,
@@ -421,6 +417,7 @@ export {
   stageNamed,
   TaskRetries,
 } from './retries.ts';
+export { isEndless, keepsState } from './scheduled-runs.ts';
 export { COLUMNS_MAX, NAME_FORM, NAME_MAX } from './schema-fields.ts';
 export {
   type DraftEntry,

@@ -166,6 +166,11 @@ export function seenFileName(job: string): string {
   return `jobs/${job}/seen`;
 }
 
+/** The state with which a scheduled run starts (`job-manager/accept/earlier-state.ts`). */
+export function earlierStateFileName(job: string): string {
+  return `jobs/${job}/earlier-state`;
+}
+
 /** The digests of the scripts that the job has run with. */
 export function scriptsFileName(job: string): string {
   return `jobs/${job}/scripts`;

@@ -88,8 +88,14 @@ export function writesParts(sink: SinkSpec): boolean {
 export const ALL_ROWS = Number.MAX_SAFE_INTEGER;
 
 /** Whether the sink holds only the results of its job, which begins by emptying it. */
-export function ownsRows({ apply, isMaintained, again, replacesRows }: SinkSpec): boolean {
-  return replacesRows === ALL_ROWS || Boolean((apply || isMaintained) && again !== 'append');
+export function ownsRows(sink: SinkSpec): boolean {
+  const { apply, isMaintained, replacesRows } = sink;
+  return replacesRows === ALL_ROWS || Boolean((apply || isMaintained) && !continuesRows(sink));
+}
+
+/** Whether a sink that a query or a mirror maintains keeps the rows that it had before the job. */
+export function continuesRows({ again, keepsEarlierRows }: SinkSpec): boolean {
+  return again === 'append' || keepsEarlierRows === true;
 }
 
 /** What the lines of an output log hold besides results; `kernels/control-lines.ts` has the grammar. */

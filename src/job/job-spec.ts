@@ -166,6 +166,8 @@ export interface JobSpec {
   readonly replaces?: string | undefined;
   /** Rises when the job must read its lookup tables again before it joins another record; absent means 0. */
   readonly tableGeneration?: number | undefined;
+  /** Only for a scheduled run that keeps its state: through how many earlier runs that state has passed. */
+  readonly stateGeneration?: number | undefined;
   /** What the job was started from, set on submission. `generation` counts the savepoints in its ancestry. */
   readonly savepoint?: { readonly id: string; readonly generation: number } | undefined;
 }

@@ -83,6 +83,7 @@ const storedSink = sink.extend({
   isServerView: z.literal(true).optional(),
   replacesRows: z.int().nonnegative().optional(),
   reshapedTo: z.array(z.string()).optional(),
+  keepsEarlierRows: z.literal(true).optional(),
   ownedBy: z.string().optional(),
   previousOwners: z.array(z.string()).min(1).optional(),
   previousWriters: z.array(z.string()).min(1).optional(),
@@ -170,6 +171,7 @@ const storedJob = z.strictObject({
   pythonApi: z.literal([2, 3, 4, 5, 6, 7]).optional(),
   sqlVersion: z.string().optional(),
   dataFormat: z.literal(4).optional(),
+  stateGeneration: z.int().min(0).optional(),
   savepoint: z.strictObject({ id: z.string(), generation: z.int().min(1) }).optional(),
   sink: storedSink.optional(),
   sinks: z

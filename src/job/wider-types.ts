@@ -11,6 +11,7 @@ import type { SinkSpec, SourceSpec } from './endpoint-specs.ts';
 import { isTable, traitsOf } from './endpoint-traits.ts';
 import { isUpsert, sinkSpecs } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
+import { keepsState } from './scheduled-runs.ts';
 
 export interface WiderTypes {
   readonly job: string;
@@ -53,7 +54,7 @@ export async function readWiderTypes(files: Files, job: string): Promise<WiderTy
 export function canRebuild(spec: JobSpec): boolean {
   const mayLoseFiles = spec.sources.some(({ follow, pattern }) => follow && pattern === true);
   if (spec.savepoint !== undefined || mayLoseFiles) return false; // it is checked once it is needed
-  if (!spec.sources.every(isRepeatable)) return false;
+  if (keepsState(spec) || !spec.sources.every(isRepeatable)) return false;
   return sinkSpecs(spec).every((sink) => isReplaceable(spec, sink));
 }
 

@@ -1,12 +1,19 @@
 /** `again: new-files`: each run appends the results of what no run before it has read. */
-import { appendFileSync, copyFileSync, renameSync, rmSync, utimesSync } from 'node:fs';
-import { DatabaseSync } from 'node:sqlite';
+import {
+  appendFileSync,
+  closeSync,
+  copyFileSync,
+  openSync,
+  renameSync,
+  rmSync,
+  utimesSync,
+  writeSync,
+} from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import { oneLine } from '../helpers/one-line.ts';
 import { holdSources } from './helpers/held-sources.ts';
 import { Place, range, same } from './helpers/place.ts';
-import { tableRows } from './helpers/table-rows.ts';
 
 const sink = { file: 'out.txt', format: 'value', again: 'new-files' };
 
@@ -35,29 +42,52 @@ test.serial(
   },
 );
 
-test.serial('a line that was read before it was complete is told', async (t) => {
+test.serial('a partial line waits for its writer, and is refused if it grows later', async (t) => {
   const place = new Place(t);
   const words = place.job({ sources: ['in'], stages: [same], sink });
   place.write('in/half.log', 'a0\na');
   place.write('in/whole.log', 'b0\nb1');
+  const upload = openSync(place.path('in/open.log'), 'w');
+  writeSync(upload, 'c0\nc');
   const longAgo = new Date(0);
-  for (const name of ['half', 'whole']) utimesSync(place.path(`in/${name}.log`), longAgo, longAgo);
-  t.notRegex(await place.done(t, words), /complete/);
-  appendFileSync(place.path('in/half.log'), '1\na2\n');
+  for (const name of ['half', 'open', 'whole'])
+    utimesSync(place.path(`in/${name}.log`), longAgo, longAgo);
+  await place.done(t, words);
+  writeSync(upload, '1\n');
+  closeSync(upload);
   appendFileSync(place.path('in/whole.log'), '\nb2\n');
-  const said = await place.done(t, words);
-  t.regex(
-    said,
-    /in\/half\.log: line 2 was read before it was complete, so the rest of it is skipped/,
-  );
-  t.notRegex(said, /whole\.log/);
-  t.deepEqual(place.lines(), ['a0', 'a', 'b0', 'b1', 'a2', 'b2']);
+  await place.done(t, words);
+  const loaded = ['a0', 'a', 'c0', 'b0', 'b1', 'c1', 'b2'];
+  t.deepEqual(place.lines(), loaded);
+
+  appendFileSync(place.path('in/half.log'), '1\na2\n');
+  const { code, stderr } = await place.run(words);
+  t.is(code, 2, stderr);
+  t.regex(stderr, /the last line of in\/half\.log before it was complete/);
+  t.deepEqual(place.lines(), loaded);
+});
+
+test.serial('the user says whether a file that equals another one counts', async (t) => {
+  const place = new Place(t);
+  const words = place.job({ sources: [{ file: 'in', format: 'csv' }], stages: [same], sink });
+  for (const name of ['sat', 'sun']) place.write(`in/${name}.csv`, 'item,price\n');
+  place.write('in/mon.csv', 'item,price\ntea,1\n');
+  await place.done(t, words);
+  copyFileSync(place.path('in/mon.csv'), place.path('in/tue.csv'));
+  const { code, stderr } = await place.run(words);
+  t.is(code, 2, stderr);
+  t.regex(stderr, /in\/tue\.csv has the same content as in\/mon\.csv/);
+  await place.done(t, [...words, '--load-copies']);
+  copyFileSync(place.path('in/mon.csv'), place.path('in/backup.csv'));
+  await place.done(t, [...words, '--skip-copies']);
+  await place.done(t, words);
+  t.is(place.lines().length, 2);
 });
 
 test.serial('one file that is another every day is read every day', async (t) => {
   const place = new Place(t);
   const source = { file: 'orders.csv', format: 'csv' };
-  const words = place.job({ sources: [source], stages: [same], sink });
+  const words = [...place.job({ sources: [source], stages: [same], sink }), '--load-changed'];
   for (const day of range(0, 3)) {
     place.write('orders.csv', `day,price\n${day},1\n`);
     await place.done(t, words);
@@ -159,48 +189,9 @@ test.serial(
   },
 );
 
-test.serial('a repaired file is refused if it would repeat its rows', async (t) => {
+test.serial('a loaded file may grow, and any edit is refused', async (t) => {
   const place = new Place(t);
-  const words = [
-    'sql',
-    "FROM 'in'",
-    '--types=price=INT',
-    '--to',
-    'sqlite:out.db/t?again=new-files',
-  ];
-  const count = (): number => tableRows(place.path('out.db'), 't').length;
-  const rows = range(0, 1003).map((id) => `${id},1`);
-  const write = (lines: string[], end = '\n'): void => {
-    place.write('in/export.csv', ['id,price', ...lines, ''].join(end));
-  };
-  const checkRefused = async (what: string): Promise<void> => {
-    const { code, stderr } = await place.run(words);
-    t.is(code, 2, what);
-    t.regex(oneLine(stderr), /export\.csv has changed since it was loaded.*--replace-rows/, what);
-  };
-  write(rows.slice(0, 1000).with(0, '0,2'));
-  await place.done(t, words);
-  write(rows.slice(0, 1000));
-  t.regex(await place.done(t, words), /warning: some rows .* again/, 'a snapshot is appended');
-  write(rows.with(1001, '1001,two'));
-  await place.done(t, words);
-
-  write(rows.with(1001, '1001,2'));
-  await checkRefused('corrected in the part that has grown');
-  write(rows.slice(0, 300));
-  await checkRefused('shortened');
-  write(rows.toReversed(), '\r\n');
-  await checkRefused('sorted, and saved with other line ends');
-  t.is(count(), 2002);
-
-  write(range(0, 1000).map((id) => `${2000 + id},1`));
-  t.notRegex(await place.done(t, words), /some rows/);
-  t.is(count(), 3002);
-});
-
-test.serial('--require-unchanged lets a loaded file grow, and refuses any edit', async (t) => {
-  const place = new Place(t);
-  const words = [...place.job({ sources: ['in'], stages: [same], sink }), '--require-unchanged'];
+  const words = place.job({ sources: ['in'], stages: [same], sink });
   for (const text of ['a\n', 'a\nb\n']) {
     place.write('in/1.txt', text);
     await place.done(t, words);
@@ -214,33 +205,4 @@ test.serial('--require-unchanged lets a loaded file grow, and refuses any edit',
   t.deepEqual(place.lines(), ['a', 'b']);
   await place.done(t, [...words, '--overwrite']);
   t.deepEqual(place.lines(), ['A', 'B']);
-});
-
-test.serial('a repaired file is loaded only if a key rejects its repeated rows', async (t) => {
-  const place = new Place(t);
-  const database = new DatabaseSync(place.path('out.db'));
-  t.teardown(() => database.close());
-  const words = [
-    'sql',
-    "FROM 'in'",
-    '--types=price=INT',
-    '--to',
-    'sqlite:out.db/t?again=new-files',
-  ];
-  // None of these keys rejects the first row, whose tag is null.
-  database.exec(`CREATE TABLE t (serial INTEGER PRIMARY KEY, id INT, tag TEXT UNIQUE, price INT);
-    CREATE UNIQUE INDEX partial ON t (id) WHERE id > 1;
-    CREATE UNIQUE INDEX computed ON t (id, lower(tag))`);
-  place.write('in/1.csv', 'id,tag,price\n1,,5\n2,b,six\n');
-  await place.done(t, words);
-  place.write('in/1.csv', 'id,tag,price\n1,,5\n2,b,6\n');
-  t.regex((await place.run(words)).stderr, /1\.csv has changed since it was loaded/);
-
-  database.exec('CREATE UNIQUE INDEX whole ON t (id)');
-  t.regex(await place.done(t, words), /rejects the rows whose key \(id\)/);
-  const rows = database.prepare('SELECT price FROM t ORDER BY id').all();
-  t.deepEqual(
-    rows.map(({ price }) => price),
-    [5, 6],
-  );
 });

@@ -11,10 +11,10 @@ const QUERY = "SELECT day, CAST(amount AS INTEGER) AS amount FROM 'in'";
 const PLAIN = ['run', 'load.sql', '--to', 'sqlite:shop.db/days'];
 const NIGHTLY = ['run', 'load.sql', '--to', 'sqlite:shop.db/days?again=new-files'];
 
-async function afterFirstNight(t: ExecutionContext, rows = 'mon,1\n'): Promise<Place> {
+async function afterFirstNight(t: ExecutionContext): Promise<Place> {
   const place = new Place(t);
   place.write('load.sql', QUERY);
-  place.write('in/1.csv', `day,amount\n${rows}`);
+  place.write('in/1.csv', 'day,amount\nmon,1\n');
   await place.done(t, NIGHTLY);
   return place;
 }
@@ -37,8 +37,8 @@ test.serial('a replaced file and a lost history are reported', async (t) => {
   const place = await afterFirstNight(t);
   const noHistory = /has rows, but no earlier run of load is known/;
   place.write('in/1.csv', 'day,amount\nmon,22\n');
-  const said = await place.done(t, NIGHTLY);
-  t.regex(said, /1\.csv has changed since an earlier run read it/);
+  await checkRefused(t, place, NIGHTLY);
+  const said = await place.done(t, [...NIGHTLY, '--load-changed']);
   t.notRegex(said, noHistory);
   const elsewhere = await place.run([...NIGHTLY, '--data', 'second']);
   t.is(elsewhere.code, 2);
@@ -78,20 +78,23 @@ test.serial('no load duplicates the rows after --replace-rows', async (t) => {
 });
 
 test.serial('dead letters stay for as long as their files count as read', async (t) => {
-  const place = await afterFirstNight(t, 'mon,1\nbad,x\n');
+  const place = new Place(t);
+  place.write('load.sql', QUERY);
+  place.write('in/1.csv', 'day,amount\nmon,1\nbad,x\n');
+  await place.doneWithLetters(t, NIGHTLY);
   const earlier = async (): Promise<string[]> => {
     const letters = await place.list<{ input: string }[]>('dlq', 'show', 'load', '--earlier');
     return letters.map(({ input }) => input.split(':')[0]);
   };
   await checkRefused(t, place, ['dlq', 'retry', 'load']);
   place.write('in/2.csv', 'day,amount\nbad,y\ntue,2\n');
-  t.regex(await place.done(t, NIGHTLY), /1 record failed in earlier runs/);
-  await place.done(t, ['run', 'load.sql']); // a trial that only prints its results
+  t.regex(await place.doneWithLetters(t, NIGHTLY), /lack 2 failed records/);
+  await place.doneWithLetters(t, ['run', 'load.sql']); // a trial that only prints its results
   await place.done(t, ['clean', 'load', '--yes']);
-  t.regex(await place.done(t, NIGHTLY), /2 records failed in earlier runs/);
+  t.regex(await place.doneWithLetters(t, NIGHTLY), /lack 2 failed records/);
   t.deepEqual(await earlier(), ['record 2 of in/1.csv', 'record 1 of in/2.csv']);
   t.deepEqual(days(place), ['mon', 'tue']);
-  await place.done(t, [...NIGHTLY, '--replace-rows']);
+  await place.doneWithLetters(t, [...NIGHTLY, '--replace-rows']);
   t.deepEqual(await earlier(), []);
 });
 
@@ -136,7 +139,6 @@ test.serial('a COPY that upserts keeps its totals over all files, and says so', 
     const { code, stderr } = await place.run(['run', 'load.sql']);
     t.is(code, 0, stderr);
     t.regex(stderr, /warning: this run reads all files/);
-    t.notRegex(stderr, /starts empty/);
   }
   t.deepEqual(days(place, 'SELECT day FROM totals WHERE amount = 3'), ['mon']);
 });
@@ -154,32 +156,19 @@ test.serial('a load whose folder was emptied does nothing', async (t) => {
   t.deepEqual(days(place), ['mon', 'tue']);
 });
 
-test.serial('only a query with state warns that it starts empty', async (t) => {
-  const place = new Place(t);
-  place.write('in/1.csv', 'day,amount\nmon,1\n');
-  t.notRegex(await place.done(t, ['sql', "FROM 'in'", '--to', UPSERTED]), /starts empty/);
-  t.regex(await place.done(t, ['sql', TOTALS, '--to', UPSERTED]), /starts empty/);
-});
-
-test.serial('a join is refused if it would skip all rows of one table', async (t) => {
-  const place = new Place(t);
-  const query = (names: string): string =>
-    `SELECT name AS day, amount FROM 'in' LEFT JOIN ${names} USING (day)`;
-  place.write('names.csv', 'day,name\nmon,Monday\ntue,Tuesday\n');
-  place.write('in/1.csv', 'day,amount\nmon,1\n');
-  place.write('load.sql', query("'names.csv'"));
-  t.regex(await place.done(t, NIGHTLY), /a join matches only rows that are new in the same run/);
-  await place.done(t, NIGHTLY); // nothing is new
-
-  place.write('in/2.csv', 'day,amount\ntue,2\n');
-  const { code, stderr } = await place.run(NIGHTLY);
-  t.is(code, 2, stderr);
-  t.regex(oneLine(stderr), /skips all of names.csv.*JOIN lookup\('names.csv'\)/);
-
-  place.write('load.sql', query("lookup('names.csv')"));
-  t.notRegex(await place.done(t, NIGHTLY), /a join matches only/);
-  t.deepEqual(days(place), ['Monday', 'Tuesday']);
-});
+test.serial(
+  'an upsert takes a corrected file, unless --require-unchanged forbids it',
+  async (t) => {
+    const place = new Place(t);
+    const words = ['sql', "FROM 'in'", '--to', UPSERTED];
+    place.write('in/1.csv', 'day,amount\nmon,1\n');
+    await place.done(t, words);
+    place.write('in/1.csv', 'day,amount\nmon,22\n');
+    t.is((await place.run([...words, '--require-unchanged'])).code, 2);
+    await place.done(t, words);
+    t.deepEqual(days(place, 'SELECT day FROM totals WHERE amount = 22'), ['mon']);
+  },
+);
 
 test.serial('the load after a strict failure reads only the new files', async (t) => {
   const place = new Place(t);
@@ -190,10 +179,10 @@ test.serial('the load after a strict failure reads only the new files', async (t
   await checkRefused(t, place, [...strict, '--overwrite']);
   t.is((await place.run(['dlq', 'retry', 'load'])).code, 1);
   renameSync(place.path('in/1.csv'), place.path('1.csv'));
-  t.regex(await place.done(t, strict), /nothing new to load/);
+  t.regex(await place.doneWithLetters(t, strict), /nothing new to load/);
   renameSync(place.path('1.csv'), place.path('in/1.csv'));
   place.write('in/2.csv', 'day,amount\ntue,2\n');
-  t.regex(await place.done(t, strict), /1 record failed in earlier runs/);
+  t.regex(await place.doneWithLetters(t, strict), /lack 1 failed record/);
   t.deepEqual(days(place), ['mon', 'tue']);
 });
 
@@ -213,8 +202,12 @@ test.serial('a file that is corrected after a strict failure is loaded once', as
 
   place.write('in/1.csv', 'day,amount\nmon,1\ntue,2\nwed,3\n');
   await checkRefused(t, place, strict);
-  place.write('in/1.csv', 'day,amount\ntue,2\nwed,3\n');
-  t.regex(await place.done(t, strict), /failed in earlier runs.*rainstorm dlq dismiss load/);
+  rmSync(place.path('in/1.csv'));
+  place.write('in/2.csv', 'day,amount\ntue,2\nwed,3\n');
+  t.regex(
+    oneLine(await place.doneWithLetters(t, strict)),
+    /lack 2 failed records.*--earlier.*dlq dismiss/,
+  );
   t.regex(await place.done(t, ['dlq', 'dismiss', 'load']), /dismissed 2 failed records/);
   t.notRegex(await place.done(t, strict), /warning/);
   t.deepEqual(days(place), ['mon', 'tue', 'wed']);
@@ -282,7 +275,10 @@ test.serial('an archive gets each file once, and names all retyped columns', asy
   place.write('in/1.csv', 'id,fare,tip\n1,4.5,1\n2,2,2,2\n');
   t.is((await place.run(words)).code, 1);
   place.write('in/2.csv', 'id,fare,tip\n3,free,none\n');
-  t.regex(await place.done(t, words), /'fare' \(double to string\), 'tip' \(int64 to string\)/);
+  t.regex(
+    await place.doneWithLetters(t, words),
+    /'fare' \(double to string\), 'tip' \(int64 to string\)/,
+  );
   t.regex((await place.run([...words, '--overwrite'])).stderr, /after emptying the folder/);
   const { stdout } = await place.run(['sql', "SELECT id FROM 'ar.parquet/' ORDER BY id"]);
   t.is(stdout, '{"id":1}\n{"id":3}\n');

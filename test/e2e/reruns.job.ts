@@ -148,9 +148,9 @@ test('--restart alone does not send results to a URL a second time', async (t) =
   t.notRegex(await runUntil(t, place, forced, () => receiver.requests.length === 2), /warning/);
 });
 
-test('new-files warns that a window starts empty in each run', async (t) => {
+test('with new-files, a file of windows gets each one when it is complete', async (t) => {
   const place = new Place(t);
-  place.write('in.log', '{"at": 1}\n');
+  place.write('in.log', '{"at": "2026-06-01T10:00:00Z"}\n');
   const step = "@s.aggregate(time='at', every='1d')\ndef orders(r, n=0):\n    return n + 1";
   place.write('s.py', `import rainstorm\ns = rainstorm.jsonl()\n${step}\ns.run()\n`);
   const words = place.job({
@@ -158,7 +158,11 @@ test('new-files warns that a window starts empty in each run', async (t) => {
     stages: [{ name: 's', type: 'aggregate', run: 's.py' }],
     sink: { file: 'out.txt', format: 'value', keep: 'last', again: 'new-files' },
   });
-  t.regex(await place.done(t, words), /orders starts empty in each run.* is replaced in out\.txt/);
+  await place.done(t, words);
+  for (const day of [1, 2])
+    appendFileSync(place.path('in.log'), `{"at": "2026-06-0${day}T11:00:00Z"}\n`);
+  await place.done(t, words);
+  t.like(JSON.parse(place.lines().join('')), { start: '2026-06-01T00:00:00Z', orders: 2 });
 });
 
 test('the end of a run does not make another job in its folder repeat a record', async (t) => {

@@ -70,7 +70,7 @@ def describe_lookup(graph: Graph, source: Source) -> dict[str, Any] | None:
     """None unless `source` is the table for the records of another source."""
     if source.is_looked_up:
         interval = FILE_CHECK_MS if source.is_watched else None
-        return {'shared': False, 'obstacle': reload_obstacle(graph, source), 'reloadMs': interval}
+        return {'shared': False, 'obstacle': reload_obstacle(graph, source), 'reloadMs': interval, 'isOfQuery': True}
     joins = [join for join in joins_of(graph, source) if source not in graph.upstream(join.inputs[MAIN])]
     if not joins:
         return None

@@ -39,6 +39,8 @@ if TYPE_CHECKING:
 
 # The fields of a stored record that waits for a step. Before a clock, EVENT may hold the record's input and split.
 TIME, SIDE, RANK, KEY, RECORD, STEP, EVENT = range(7)
+# The next scheduled run waits again for the splits of each input, and for a version of each lookup table.
+_OF_ONE_RUN = 'started', 'arriving versions', 'complete versions'
 
 
 class Conversion:
@@ -112,6 +114,8 @@ class Conversion:
         target = self._target_of[operator.node]
         clock = ClockConversion(operator, self._head, self._input) if isinstance(operator, Clock) else None
         if table == TASK:
+            if self._head.get('isNextRun'):
+                values = {name: value for name, value in values.items() if name not in _OF_ONE_RUN}
             portable.merge(shared, clock.task_values(values) if clock else values)
             return
         if clock and table == 'splits':

@@ -125,7 +125,7 @@ def _context(
     context.never_rebuilds = head.get('neverRebuilds', False)
     context.inherited_outliers = head.get('outliers', {})
     context.dropped = head.get('dropped', {})
-    context.reloaded = [_reloaded(graph, name, sources) for name in head.get('reloaded', ())]
+    context.reloaded = [_reloaded(graph, name, sources, 'scheduled' in head) for name in head.get('reloaded', ())]
     return context
 
 
@@ -149,7 +149,9 @@ def _builder_for_several_parts(head: dict[str, Any]) -> type[Builder]:
     return Builder
 
 
-def _reloaded(graph: Graph, name: str, sources: dict[str, Source]) -> Source:
+def _reloaded(graph: Graph, name: str, sources: dict[str, Source], is_scheduled: bool) -> Source:
+    if is_scheduled and name in sources and sources[name].is_looked_up:
+        return sources[name]
     obstacle = reload_obstacle(graph, sources[name]) if name in sources else 'it has been removed or renamed'
     if obstacle is not None:
         raise IncompatibleJobError(name, f'the job reloads this lookup table, but {obstacle}')

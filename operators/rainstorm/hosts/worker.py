@@ -40,6 +40,7 @@ from .migration import Migration
 from .opening import open_part
 from .part_output import PartOutput
 from .recycling import Recycler
+from .scheduled_runs import emit_totals, end_run
 from .source_readers import SourceReaders, numbering_in, origins_in
 from .state_guard import StateGuard
 from .table_clocks import keep_stored_clocks
@@ -91,6 +92,7 @@ class Worker(Answering):
         self._ranges: LocalRanges | None = None
         self._slice_records = 1
         self._recycler = Recycler()
+        self._is_scheduled = False  # the next run continues the state, so no input ends
 
     def serve(self) -> Head | None:
         """Handle frames until the socket closes or `continue` arrives, or return the `open` frame of a replica."""
@@ -144,6 +146,7 @@ class Worker(Answering):
 
             builder, self.codec = open_chain(graph, head, self._failed, self._unsent.sink)
         self.built = builder
+        self._is_scheduled = 'scheduled' in head
         self.context = builder.context
         self.context.can_retry = is_current
         self.context.returns_results = self.returns_results
@@ -303,7 +306,10 @@ class Worker(Answering):
             self.runner.notify(index, notice, True)
         if head.get('caughtUp'):
             self.runner.catch_up()
-        if head.get('ended') or (notice and 'complete' in notice):
+        if self._is_scheduled:
+            if head.get('closing'):
+                end_run(self.runner)
+        elif head.get('ended') or (notice and 'complete' in notice):
             self.runner.end_input(index)
 
     def _awaits_next_batch(self, head: Head) -> bool:
@@ -335,7 +341,9 @@ class Worker(Answering):
         is_sorting = any(sorter.has_portion or (is_closing and sorter.sorts) for sorter in self.built.sorters)
         if self.built.queries or self.built.histories or is_sorting:
             with self.pause:  # a flush takes as long as DuckDB needs
-                if flushes:
+                if is_closing and self._is_scheduled:
+                    settle(self.runner, self._guard, lambda _: False, is_closing=False)
+                elif flushes:
                     settle(self.runner, self._guard, self.connection.has_batch if is_whole else None, is_closing)
                 else:
                     self.runner.absorb()
@@ -353,7 +361,10 @@ class Worker(Answering):
         self.context.store.has_ended = True
         self.done = EndProgress(self.runner.done)
         self._unsent.on_full = self._send_results
-        self.runner.finish()
+        if self._is_scheduled:
+            emit_totals(self.runner)
+        else:
+            self.runner.finish()
         self._answer(0)
         self.done = None
         silent = silent_steps(self.graph.user_steps())

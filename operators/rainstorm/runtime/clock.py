@@ -394,6 +394,15 @@ class Clock(SplitTracker):
             self._close(split_id)
         self._release()
 
+    def close_splits(self) -> None:
+        """A scheduled run has read them all. The next one announces its own."""
+        for index in self.tracked:
+            self._start(index)
+        for split_id in list(self.splits.data):
+            if split_id[0] in self.tracked:
+                self._close(split_id)
+        self._release()
+
     def _close(self, split_id: SplitId) -> None:
         split = self.splits.data.get(split_id)
         if split is not None and self._is_blocked():

@@ -9,7 +9,7 @@
  */
 
 import { basename, dirname } from 'node:path';
-import { isFault, sleep, systemClock } from '../../core/index.ts';
+import { isFault } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   type FileLocation,
@@ -26,9 +26,10 @@ import { fileLocation, isFollowedLog, sourceLocation } from '../locations.ts';
 import { openInput } from '../open-input.ts';
 import { noteOnUnderscores } from '../paths/bookkeeping.ts';
 import { noteOnOmittedColumn, partitionValues } from '../paths/partitions.ts';
-import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-input.ts';
+import type { SourceInput } from '../source-input.ts';
 import { identify, identifyByEnds } from '../text/text-identity.ts';
 import type { SetFile } from '../text/text-source.ts';
+import { CompleteLines } from './complete-lines.ts';
 import { jsonLines, readJsonLines } from './json-lines.ts';
 import {
   type CurrentFile,
@@ -38,7 +39,7 @@ import {
   tableFiles,
 } from './list-files.ts';
 import { firstLogs, type LogLine } from './log-list.ts';
-import { allLogsOf, namesNow } from './log-names.ts';
+import { namesNow } from './log-names.ts';
 import { SMALL_BYTES } from './read-ahead.ts';
 import type { Content, SeenFile, SeenFiles } from './seen-files.ts';
 
@@ -49,13 +50,6 @@ const FILES_AT_ONCE = 32;
  * read.
  */
 const CONTENT_BYTES_MAX = 256 * 1024 * 1024;
-/** A file whose last line has no end is still being written when it grows within this time. */
-const WRITING_MS = 1000;
-/** How far from the end of a file its last line feed is searched for. */
-const LINE_BYTES = 64 * 1024;
-const LF = 10;
-/** How many files are named in each kind of note. */
-const FILES_SHOWN = 5;
 
 /** The position of a source that reads its files one after the other. */
 export interface SetPlace {
@@ -81,6 +75,13 @@ export interface ListedFile extends Omit<SetFile, 'number' | 'content'> {
   readonly text?: Content;
   readonly isCut?: true;
   readonly isRewritten?: true;
+}
+
+/** What the earlier runs of an incremental load have read. */
+export interface EarlierInput {
+  readonly seen: SeenFiles;
+  /** Returns the list to store, in which other files may count as seen. */
+  review(source: SourceSpec, files: readonly ListedFile[]): readonly ListedFile[];
 }
 
 export interface ListedInputs {
@@ -113,6 +114,22 @@ export async function addToInputList(
   return readInputList({ id }, index, fs);
 }
 
+/** Changes the list of a job that has not been submitted yet. */
+export async function replaceInputList(
+  { id }: Pick<JobPlan, 'id'>,
+  index: number,
+  { files, fs }: { readonly files: readonly ListedFile[]; readonly fs: FileSystem },
+): Promise<void> {
+  await fs.remove(inputsFileName(id, index));
+  await storeList(fs, inputsFileName(id, index), files);
+}
+
+/** It takes one append, so that there is a whole list or none. */
+async function storeList(fs: FileSystem, name: string, files: readonly object[]): Promise<void> {
+  const writer = await fs.openWriter(name, 'list', 1, { create: true });
+  await writer.append({ seq: 1, parts: [jsonLines(files)] });
+}
+
 /**
  * Stores the list of each source that stands for several files, and sets `pattern` in the returned
  * spec accordingly. A list that is already stored is kept.
@@ -123,7 +140,7 @@ export async function resolveInputLists(
   fs: FileSystem,
   id: string,
   spec: JobSpec,
-  earlier: SeenFiles | null,
+  earlier: EarlierInput | null,
 ): Promise<ListedInputs> {
   const sources = [];
   const notes: string[] = [];
@@ -132,7 +149,7 @@ export async function resolveInputLists(
       sources.push(source); // its connector lists it, if it has files
       continue;
     }
-    const seen = source.isReadWhole === true ? null : earlier;
+    const seen = source.isReadWhole === true ? null : (earlier?.seen ?? null);
     const listed = await listFiles(spec, source, fs);
     const isAlone = listed === null && (seen === null || isPipe(source.file));
     const name = inputsFileName(id, index);
@@ -161,11 +178,11 @@ export async function resolveInputLists(
     } else {
       files = await lookAtCurrent({ spec, fs, seen, source: source.file }, current);
     }
-    if (seen !== null)
-      notes.push(...notesOnSeen(source.file, files as readonly ListedFile[], seen));
-    // one append, so that there is a whole list or none
-    const writer = await fs.openWriter(name, 'list', 1, { create: true });
-    await writer.append({ seq: 1, parts: [jsonLines(files)] });
+    if (seen !== null && earlier !== null) {
+      files = earlier.review(source, files as readonly ListedFile[]);
+      notes.push(noteOnNewFiles(source.file, files as readonly ListedFile[]));
+    }
+    await storeList(fs, name, files);
   }
   return { spec: { ...spec, sources }, notes };
 }
@@ -215,29 +232,11 @@ async function lookAtLog(options: LookOptions, log: string): Promise<readonly Li
   return withoutRepeats(files.slice(first < 0 ? -1 : first));
 }
 
-function notesOnSeen(source: string, files: readonly ListedFile[], earlier: SeenFiles): string[] {
+function noteOnNewFiles(source: string, files: readonly ListedFile[]): string {
   const fresh = files.filter(({ isSeen, seen }) => isSeen !== true && seen === undefined);
   const grown = files.filter(({ seen }) => seen !== undefined).length;
   const rest = grown === 0 ? '' : `, and ${grown} have grown since they were read`;
-  const cut = files
-    .filter(({ isCut }) => isCut === true)
-    .map(({ name, seen }) => {
-      const line = seen !== undefined && 'lines' in seen ? ` ${seen.lines}` : '';
-      return `warning: ${name}: line${line} was read before it was complete, so the rest of it is skipped; correct its result manually`;
-    });
-  // Other content is expected of a rotated log. Any other file may be a correction.
-  const rotatedLogs = new Set(files.flatMap(({ name }) => allLogsOf(name)));
-  const rewritten = fresh
-    .filter(({ name }) => earlier.hasRead(name) && !rotatedLogs.has(name))
-    .map(
-      ({ name }) =>
-        `warning: ${name} has changed since an earlier run read it, so all of it counts as new; its earlier results are not removed`,
-    );
-  return [
-    `${source}: ${fresh.length} of ${files.length} files are new${rest}`,
-    ...cut.slice(0, FILES_SHOWN),
-    ...rewritten.slice(0, FILES_SHOWN),
-  ];
+  return `${source}: ${fresh.length} of ${files.length} files are new${rest}`;
 }
 
 interface ListedSource {
@@ -366,6 +365,7 @@ export async function lookAt(
   names: readonly string[],
 ): Promise<readonly ListedFile[]> {
   const files: ListedFile[] = [];
+  const lines = new CompleteLines(fs, { awaitsWriters: seen !== null });
   let next = 0;
   let checksumBudget = CONTENT_BYTES_MAX;
   // Several of these loops run at once, and each takes the next name.
@@ -382,7 +382,7 @@ export async function lookAt(
         }
         checksumBudget -= found.size;
         const identity = await (checksumBudget >= 0 ? identify(input) : identifyByEnds(input));
-        const end = await endOf(input, identity, () => openInput(fileLocation(spec, names[i]), fs));
+        const end = await lines.endOf(input, identity, fileLocation(spec, names[i]));
         const about = end === identity.size ? {} : { end };
         const { inode } = identity;
         const values = source === undefined ? [] : [...partitionValues(source, names[i])];
@@ -419,24 +419,4 @@ async function openListed(location: FileLocation, fs: FileSystem): Promise<Sourc
 function unlessGone(error: unknown): null {
   if (isFault(error, 'SOURCE_MISSING') || isFault(error, 'FILE_MISSING')) return null;
   throw error;
-}
-
-/** How far the file is to be read: to its end, or to its last whole line if it is still growing. */
-async function endOf(
-  input: SourceInput,
-  { size, modifiedMs, inode }: SourceIdentity,
-  openAgain: () => Promise<SourceInput>,
-): Promise<number> {
-  if (inode === HYDFS_INODE || size === 0) return size;
-  if (systemClock.wall() - modifiedMs > WRITING_MS) return size;
-  const from = Math.max(0, size - LINE_BYTES);
-  const tail = new Uint8Array(size - from);
-  const length = await input.read(tail, from);
-  if (tail[length - 1] === LF) return size;
-  await sleep(systemClock, WRITING_MS);
-  const again = await openAgain();
-  const now = await again.identity();
-  await again.close();
-  if (now.size === size) return size;
-  return from + tail.lastIndexOf(LF) + 1;
 }

@@ -14,15 +14,14 @@ import { decompressedText } from '../text/decompressed-text.ts';
 import type { SourceText } from '../text/source-text.ts';
 import type { Beginning } from '../text/text-source.ts';
 import { jsonLines, readJsonLines } from './json-lines.ts';
-import { LineHasher, type LineSample, LineSampler } from './line-sample.ts';
 import { allLogsOf } from './log-names.ts';
 
 /**
  * A file may be a known one that has grown if this many of their first bytes agree, whatever its
  * name.
  */
-export const HEAD_BYTES = 1024;
-export const CHUNK_BYTES = 256 * 1024;
+const HEAD_BYTES = 1024;
+const CHUNK_BYTES = 256 * 1024;
 const LF = 10;
 const CR = 13;
 
@@ -37,8 +36,6 @@ export interface Content {
   readonly head: number;
   /** The number of its lines, including a last one without a line end. */
   readonly lines: number;
-  /** A sample of the lines that were new. Earlier releases stored none, and neither does a run that needs none. */
-  readonly sample?: LineSample | undefined;
 }
 
 export interface SeenFile extends Content {
@@ -59,7 +56,7 @@ export interface ReadBefore {
   readonly isSeen?: true;
   /** They have read this many of its lines or records. */
   readonly seen?: Beginning;
-  /** its last line was read before it was complete, and the rest of that line is not read */
+  /** Its last line was read before it was complete. */
   readonly isCut?: true;
   /** It no longer starts with the content that was last read under its name. */
   readonly isRewritten?: true;
@@ -70,11 +67,8 @@ export class SeenFiles {
   readonly #byDigest: ReadonlyMap<string, SeenFile>;
   /** the newest of each name */
   readonly #byName: ReadonlyMap<string, SeenFile>;
-  readonly #samplesLines: boolean;
 
-  /** Sampling the lines of new files costs more than their digests, so it is optional. */
-  constructor(files: readonly SeenFile[], { samplesLines = false } = {}) {
-    this.#samplesLines = samplesLines;
+  constructor(files: readonly SeenFile[]) {
     this.#files = files;
     this.#byDigest = new Map(files.map((file) => [file.digest, file]));
     this.#byName = new Map(files.map((file) => [file.name, file]));
@@ -82,12 +76,22 @@ export class SeenFiles {
 
   /** A copy that also knows `file`. */
   and(file: SeenFile): SeenFiles {
-    return new SeenFiles([...this.#files, file], { samplesLines: this.#samplesLines });
+    return new SeenFiles([...this.#files, file]);
   }
 
-  /** Whether a run has read a file of this name that was not empty. */
-  hasRead(name: string): boolean {
-    return (this.#byName.get(name)?.length ?? 0) > 0;
+  /** Whether the content last read under `name` has this digest. */
+  hasRead(name: string, digest: string): boolean {
+    return this.#byName.get(name)?.digest === digest;
+  }
+
+  /** Whether `files` include each content that was read, so that reading them all repeats the earlier runs. */
+  areAllAmong(files: readonly { readonly text?: Content }[]): boolean {
+    const digests = new Set(files.map(({ text }) => text?.digest));
+    return this.#files.every(({ length, digest }) => length === 0 || digests.has(digest));
+  }
+
+  get isEmpty(): boolean {
+    return this.#files.length === 0;
   }
 
   /** The result for a file whose size, time and inode are unchanged. Any other needs `compare`. */
@@ -119,10 +123,7 @@ export class SeenFiles {
       const isAlike = file.length >= HEAD_BYTES && file.head === start;
       return file.length > 0 && (isSameFile || isSameLog || isAlike);
     });
-    const { digests, ...content } = await readContent(text, candidates, {
-      partition,
-      samplesLines: this.#samplesLines,
-    });
+    const { digests, ...content } = await readContent(text, candidates, partition);
     const about = { ...content, head: start };
     const same = this.#byDigest.get(about.digest);
     // Of entries with the same content, the newest says how far a stopped run has since been continued.
@@ -152,8 +153,7 @@ async function isInLine(text: SourceText, offset: number): Promise<boolean> {
 function readBefore({ records, withBlanks, ...file }: SeenFile, isAll: boolean): ReadBefore {
   const { length, digest, head, lines } = file;
   const text = { length, digest, head, lines };
-  if (records !== undefined)
-    return { text: { ...text, sample: file.sample }, seen: { records, withBlanks } };
+  if (records !== undefined) return { text, seen: { records, withBlanks } };
   return isAll ? { text, isSeen: true } : { text, seen: { lines } };
 }
 
@@ -161,14 +161,9 @@ function readBefore({ records, withBlanks, ...file }: SeenFile, isAll: boolean):
 async function readContent(
   text: SourceText,
   candidates: readonly SeenFile[],
-  { partition, samplesLines }: { readonly partition: string; readonly samplesLines: boolean },
+  partition: string,
 ): Promise<Omit<Content, 'head'> & { readonly digests: ReadonlyMap<number, string> }> {
   const stops = [...new Set(candidates.map(({ length }) => length))].toSorted((a, b) => a - b);
-  const fullyRead = new Set(
-    candidates.filter(({ records }) => records === undefined).map(({ digest }) => digest),
-  );
-  let sampler = new LineSampler(0);
-  const hasher = new LineHasher((lineHash) => sampler.add(lineHash));
   const hash = createHash('sha256').update(partition);
   const digests = new Map<number, string>();
   const chunk = unsetBytes(CHUNK_BYTES);
@@ -181,21 +176,15 @@ async function readContent(
     if (got === 0) break;
     const piece = chunk.subarray(0, got);
     hash.update(piece);
-    if (samplesLines) hasher.update(piece);
     length += got;
     last = piece[got - 1];
     for (let at = piece.indexOf(LF); at >= 0; at = piece.indexOf(LF, at + 1)) lines += 1;
-    if (length !== stop) continue;
-    const prefix = hash.copy().digest('hex');
-    digests.set(stop, prefix);
-    if (fullyRead.has(prefix)) sampler = new LineSampler(stop);
+    if (length === stop) digests.set(stop, hash.copy().digest('hex'));
   }
-  hasher.finish();
   return {
     length,
     digest: hash.digest('hex'),
     lines: last === LF ? lines : lines + 1,
-    sample: samplesLines ? sampler.sample : undefined,
     digests,
   };
 }

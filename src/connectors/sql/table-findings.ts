@@ -12,8 +12,6 @@ import type { ForeignKey } from './sql-table.ts';
 
 export interface TableFindings {
   readonly hasRows?: boolean;
-  /** The columns of a unique key that rejects a repeated result (`repeat-guard.ts`). */
-  readonly repeatGuard?: readonly string[];
   /** The job whose results the table holds (`table-owner.ts`). */
   readonly owner?: { readonly id: string; readonly name: string; readonly restoredAs?: string };
   /** The table does not exist yet. Like `notNull`, `declared` and `sinkTypes`, it is set only for a query. */

@@ -5,7 +5,6 @@
 import type { SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
-import { findRepeatGuard } from '../sql/repeat-guard.ts';
 import { nameList } from '../sql/statements.ts';
 import {
   findingsOf,
@@ -18,7 +17,7 @@ import {
 import { findOwner } from '../sql/table-owner.ts';
 import { keyColumns } from '../sql/table-settings.ts';
 import type { SqliteTable } from './sqlite-table.ts';
-import { declaredKey, folded, uniqueIndexes } from './table-schema.ts';
+import { declaredKey, folded } from './table-schema.ts';
 import { viewProblems } from './views.ts';
 
 type Context = ConnectorContext<unknown, SinkSpec>;
@@ -52,18 +51,13 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
   const mayRecreate = mayChange && plain.length === columns.length;
   if (keyProblem !== null && !mayRecreate) throw failed(context, keyProblem);
   const isSame = (name: string, other: string): boolean => folded(name) === folded(other);
-  const guard = await findRepeatGuard(spec, {
-    uniqueKeys: () => uniqueKeys(table, columns),
-    mayHaveRow: async (condition) =>
-      (await table.query(`SELECT 1 FROM ${table.name} WHERE ${condition} LIMIT 1`)).length > 0,
-    isSame,
-  });
-  const numbers = !table.isOwn && numericColumns(columns, ({ type }) => NUMBER_COLUMN.test(type));
-  const common = { ...guard, ...numbers };
+  const numbers = table.isOwn
+    ? {}
+    : numericColumns(columns, ({ type }) => NUMBER_COLUMN.test(type));
   const isExact = spec.apply || spec.isMaintained;
   const hasRows = async (): Promise<boolean> =>
     (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0;
-  if (!isExact && !context.takesQueryResults) return { ...common, hasRows: await hasRows() };
+  if (!isExact && !context.takesQueryResults) return { ...numbers, hasRows: await hasRows() };
 
   const findings = findingsOf(spec, {
     id: table.id,
@@ -89,7 +83,7 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
     ...(mayChange && { viewProblems: await viewProblems(table, shape) }),
     hasRows: await hasRows(),
     ...findings,
-    ...common,
+    ...numbers,
   };
 }
 
@@ -149,19 +143,6 @@ function textResults(
 function rowIdOf(columns: readonly ColumnInfo[]): ColumnInfo | null {
   const key = columns.filter(({ isInPrimaryKey }) => isInPrimaryKey);
   return key.length === 1 && /^integer$/i.test(key[0].type) ? key[0] : null;
-}
-
-async function uniqueKeys(
-  table: SqliteTable,
-  columns: readonly ColumnInfo[],
-): Promise<ColumnInfo[][]> {
-  const keys: ColumnInfo[][] = [];
-  const rowId = rowIdOf(columns);
-  if (rowId !== null) keys.push([{ ...rowId, isNotNull: true, hasDefault: true }]);
-  for (const names of await uniqueIndexes(table)) {
-    keys.push(columns.filter(({ name }) => names.includes(name)));
-  }
-  return keys;
 }
 
 function notNullColumns(columns: readonly ColumnInfo[]): NotNullColumn[] {

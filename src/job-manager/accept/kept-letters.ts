@@ -38,13 +38,20 @@ export async function keepLetters(
   for (const previous of replaced) {
     const isOwnRun = previous.spec.name === job.spec.name;
     // The history of a load says which of its records are read again (`new-files.ts`).
-    if (isOwnRun && (readsNewFiles(previous.spec) || isScheduledLoad(previous))) continue;
+    if (isOwnRun && isLoad(previous)) continue;
+    // What a trial could not print is not missing from a load.
+    const isTrial = sinkSpecs(previous.spec).every(({ file }) => isPipe(file));
+    if (isOwnRun && isTrial && isLoad(job)) continue;
     const { own } = await countLetters(fs, previous.id);
     const isRebuilt = isOwnRun && job.isRebuild;
     const withOwn = own > 0 && !isRebuilt && !(await readsAgain(fs, job.spec, previous));
     const withEarlier = !(isOwnRun && hasInherited);
     await inheritLetters(fs, job.id, { previous, withOwn, withEarlier });
   }
+}
+
+function isLoad(job: Pick<JobPlan, 'id' | 'spec'>): boolean {
+  return readsNewFiles(job.spec) || isScheduledLoad(job);
 }
 
 async function readsAgain(fs: FileSystem, spec: JobSpec, previous: JobPlan): Promise<boolean> {

@@ -3,13 +3,12 @@
  * files that no earlier run of the same name has read.
  *
  * A run inherits a *history* from the run before it: the list of files read so far, and their dead
- * letters. It inherits no state, so the user is warned if a window or an aggregate may span several runs.
+ * letters. `earlier-state.ts` passes on its state.
  */
 import { SeenFiles, storeSeen } from '../../connectors/index.ts';
 import { fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
-  isQueryJob,
   isUpsert,
   type JobSpec,
   readsNewFiles,
@@ -17,12 +16,14 @@ import {
   sinkSpecs,
 } from '../../job/index.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
-import { keepsRows } from '../runs/row-holders.ts';
 import { unsupported } from '../streams/connect-streams.ts';
-import type { DescribedJob } from '../streams/describe-job.ts';
 import { isAcknowledged, isScheduledLoad } from './continued-sources.ts';
 import { inheritLetters } from './earlier-letters.ts';
+import { inheritState } from './earlier-state.ts';
 import { countsAsRead, loadedBy, seenBy } from './seen-by.ts';
+
+const READS_ALL_FILES =
+  'warning: this run reads all files, because again=new-files in COPY or to() does not apply to an output with keep=last; to read only new files, name the output with -o';
 
 interface NewRun {
   readonly id: string;
@@ -35,7 +36,9 @@ interface NewRun {
 interface Inherited {
   /** What the job skips; null if it reads all input. */
   readonly seen: SeenFiles | null;
-  readonly warnings: readonly string[];
+  /** The previous run has used up its input. */
+  readonly isRead: boolean;
+  readonly notes: readonly string[];
 }
 
 function appendsNewFiles(sink: SinkSpec): boolean {
@@ -76,12 +79,11 @@ export async function inheritHistory(
       '--require-unchanged needs a job that reads only new files; add again=new-files to its output, or leave the option out';
     throw fault('USAGE', { problem });
   }
-  // A job that upserts, or refuses every changed file, never has to estimate whether one repeats its rows.
-  const samplesLines = !requireUnchanged && sinkSpecs(spec).some(appendsNewFiles);
+  const notes = isIncremental || !readsNewFiles(spec) ? [] : [READS_ALL_FILES];
   const newest = known.named(spec.name).at(0);
   if (newest === undefined || isReset) {
     if (isIncremental) await storeSeen(fs, id, []);
-    return { seen: isIncremental ? new SeenFiles([], { samplesLines }) : null, warnings: [] };
+    return { seen: isIncremental ? new SeenFiles([]) : null, isRead: false, notes };
   }
 
   const previous = known.planOf(newest.job);
@@ -91,45 +93,16 @@ export async function inheritHistory(
   const isScheduled = isScheduledLoad({ id, spec });
   const isRead = countsAsRead(loaded) || (isScheduled && (await isAcknowledged(fs, previous.id)));
   await inheritLetters(fs, id, { previous, withOwn: isRead });
-  if (!isIncremental && !isScheduled) return { seen: null, warnings: [] };
+  const hasReadInput =
+    countsAsRead(loaded) || (isScheduledLoad(previous) && (await isAcknowledged(fs, previous.id)));
+  await inheritState(fs, id, { previous, isRead: hasReadInput });
+  if (!isIncremental && !isScheduled) return { seen: null, isRead, notes };
 
-  const warnings: string[] = [];
   if (newest.state === 'failed' && isRead)
-    warnings.push(
-      `warning: the previous run failed after it had delivered its results, so its ${isIncremental ? 'files' : 'records'} count as read`,
+    notes.push(
+      `the previous run failed after it had delivered its results, so its ${isIncremental ? 'files' : 'records'} count as read`,
     );
-  if (!isIncremental) return { seen: null, warnings };
+  if (!isIncremental) return { seen: null, isRead, notes };
   const certain = files.filter((file) => !file.isInDoubt);
-  return { seen: new SeenFiles(certain, { samplesLines }), warnings };
-}
-
-/**
- * Warns if `again: new-files` has no effect, or if starting each run with empty state gives misleading
- * results. An aggregate that appends one total per run is usually intended, and gets no warning.
- */
-export function warningsOfNewFiles(
-  { spec, streams }: DescribedJob,
-  written: JobSpec,
-  compiled: JobSpec,
-): string[] {
-  if (!readsNewFiles(spec)) return [];
-  if (!skipsSeenFiles(spec, written)) {
-    return [
-      'warning: this run reads all files, because again=new-files in COPY or to() does not apply to an output with keep=last; to read only new files, name the output with -o',
-    ];
-  }
-  // The stage of a query has the type `aggregate` even if it only copies rows.
-  if (isQueryJob(compiled) && compiled.queries?.some(keepsRows) === false) return [];
-  const windowStep = streams.flatMap((stream) => stream?.steps ?? []).find(({ window }) => window);
-  const name = windowStep?.name ?? spec.stages.find(({ type }) => type === 'aggregate')?.name;
-  const table = sinkSpecs(spec).find(isUpsert);
-  if (name === undefined || (windowStep === undefined && table === undefined)) return [];
-  const what = windowStep === undefined ? 'a key' : 'a window';
-  const effect =
-    table === undefined
-      ? 'gets one partial result from each of them'
-      : `is replaced in ${table.file} by the result of the latest run alone`;
-  return [
-    `warning: with \`again: new-files\`, ${name} starts empty in each run, so ${what} that has records in several runs ${effect}; to keep state between runs, use \`follow: true\` instead and suspend the job with Ctrl-C or SIGTERM`,
-  ];
+  return { seen: new SeenFiles(certain), isRead, notes };
 }

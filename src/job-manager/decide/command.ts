@@ -24,7 +24,15 @@ export interface Command
   extends Permissions,
     Pick<
       SubmitRequest,
-      'manifest' | 'uploads' | 'client' | 'requireColumns' | 'requireUnchanged' | 'dryRun'
+      | 'manifest'
+      | 'uploads'
+      | 'client'
+      | 'requireColumns'
+      | 'requireUnchanged'
+      | 'loadChanged'
+      | 'copies'
+      | 'stateless'
+      | 'dryRun'
     >,
     Pick<UpdateRequest, 'settings' | 'freshnessMs'> {
   /** The id of the new job or the new code. The command's uploaded files are stored under it. */

@@ -168,7 +168,7 @@ function decideSinks(
     ...previous.obstacles,
   ];
   if (obstacles.length > 0) return refuse(...obstacles);
-  const notes = [...previous.warnings, ...fitted.warnings, ...plan.notes];
+  const notes = [...fitted.warnings, ...plan.notes];
   return { ...plan, spec, backups: previous.backups, notes };
 }
 

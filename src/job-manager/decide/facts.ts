@@ -7,7 +7,6 @@
  * A *rebuild* computes a job's results again from all input. A *version* is a rebuild that runs beside the old
  * job until it has caught up, and then takes over the output tables.
  */
-import type { RepeatingFile } from '../../connectors/index.ts';
 import type { Fault } from '../../core/index.ts';
 import type { JobPlan, JobSink, JobSpec, RebuiltJob } from '../../job/index.ts';
 import type { JobView } from '../../leader/index.ts';
@@ -168,8 +167,4 @@ export interface PreviousRun {
   readonly continued?: readonly string[];
   /** A file that the new job would read again despite `again: new-files`, and send to a URL. */
   readonly reloaded: string | null;
-  /** The files that have changed since they were loaded, and may still have some of the loaded rows. */
-  readonly repeating: readonly RepeatingFile[];
-  /** Whether the job has dead letters that such a change may be meant to repair. */
-  readonly hasFailedRecords: boolean;
 }

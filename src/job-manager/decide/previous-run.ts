@@ -8,6 +8,7 @@
  * 3. `again: new-files` never adds a file to a table or an archive twice. A run is refused if it would read a file that
  *    is loaded, or that a discarded run may have loaded in part. Any other URL gets such a file with `--overwrite`.
  * 4. Without a previous run, the rows of a table may be those of a lost history, so `again: new-files` needs `--restart`.
+ *    So does a scheduled run that upserts totals.
  */
 import { type Fault, fault, isFault } from '../../core/index.ts';
 import {
@@ -15,6 +16,7 @@ import {
   isTable,
   isUpsert,
   type JobSpec,
+  keepsState,
   lookedUpSources,
   ownsRows,
   readsNewFiles,
@@ -24,7 +26,6 @@ import {
 import { hadOnlyFailed } from '../../leader/index.ts';
 import { findingsOf, isAppendedTo, isReloadable, keepsRows } from '../runs/row-holders.ts';
 import type { Permissions } from './command.ts';
-import { judgeCorrectedFiles } from './corrected-files.ts';
 import type { Facts, OpenedFacts, PreviousRun } from './facts.ts';
 import type { StartPlan } from './plan.ts';
 
@@ -33,7 +34,6 @@ const ACCUMULATING_KINDS = ['aggregate', 'process', 'unique', 'join'];
 
 interface Verdict {
   readonly obstacles: Fault[];
-  readonly warnings: string[];
   readonly backups: StartPlan['backups'][number][];
 }
 
@@ -59,16 +59,11 @@ export function judgePreviousRun(
   const { spec, role } = plan;
   const { overwrite = false, restart, replaceRows } = permissions;
   const mayStartOver = Boolean(overwrite || restart || replaceRows);
-  const verdict: Verdict = { obstacles: [], warnings: [], backups: [] };
+  const verdict: Verdict = { obstacles: [], backups: [] };
   if (role.kind === 'version') return verdict;
   if (previous === null)
     return mayStartOver ? verdict : { ...verdict, obstacles: obstaclesWithoutHistory(spec) };
 
-  if (role.rebuilt === null) {
-    const corrected = judgeCorrectedFiles(spec, previous, delivered);
-    verdict.obstacles.push(...corrected.obstacles);
-    verdict.warnings.push(...corrected.warnings);
-  }
   const hasFoundAllInput = Boolean(role.rebuilt?.sources.length); // a rebuild checks that first
   const gone = hasFoundAllInput ? null : previous.gone;
   for (const [index, sink] of sinkSpecs(spec).entries()) {
@@ -156,9 +151,9 @@ function obstacleInLoad(target: Target, previous: PreviousRun): Fault | null {
 
 /** (4) */
 function obstaclesWithoutHistory(spec: JobSpec): Fault[] {
-  if (!readsNewFiles(spec)) return [];
   return sinkSpecs(spec)
-    .filter((sink) => !isUpsert(sink) && findingsOf(sink).hasRows)
+    .filter((sink) => (isUpsert(sink) ? keepsState(spec) : readsNewFiles(spec)))
+    .filter((sink) => findingsOf(sink).hasRows)
     .map(({ file }) => fault('LOAD_HISTORY_UNKNOWN', { name: spec.name, url: file }));
 }
 

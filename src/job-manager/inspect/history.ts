@@ -4,11 +4,10 @@
  * jobs that write the same URLs.
  */
 
-import { repeatingFiles, startsAtAcknowledged } from '../../connectors/index.ts';
+import { startsAtAcknowledged } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { isPipe, type JobPlan, type JobSink, readsNewFiles, sinksOf } from '../../job/index.ts';
+import { isPipe, type JobPlan, type JobSink, sinksOf } from '../../job/index.ts';
 import { isAcknowledged } from '../accept/continued-sources.ts';
-import { hasOpenLetters } from '../accept/earlier-letters.ts';
 import { loadedBy } from '../accept/seen-by.ts';
 import type { History, PreviousRun } from '../decide/facts.ts';
 import { connectorHost, hasDelivered } from '../resolve/external-systems.ts';
@@ -57,16 +56,13 @@ async function previousRun(options: InspectOptions, job: Job): Promise<PreviousR
     ...(await continuedSources(fs, job, plan)),
     ...(await passedSources(fs, job, plan)),
   ];
-  const repeating = readsNewFiles(job.spec) ? await repeatingFiles(fs, job) : [];
   return {
     view,
     plan,
     sinks,
     loaded,
     reloaded,
-    repeating,
     ...(continued.length > 0 && { continued }),
-    hasFailedRecords: repeating.length > 0 && (await hasOpenLetters(fs, plan)),
     gone: startsOver ? await goneInput(fs, plan, connectorHost(options, job.id)) : null,
   };
 }

@@ -23,12 +23,10 @@ import {
   withPythonApi,
 } from '../../job/index.ts';
 import { checkFiles } from '../accept/check-files.ts';
-import { previousQueries, withContinuedSources } from '../accept/continued-sources.ts';
+import { withContinuedSources } from '../accept/continued-sources.ts';
 import { checkLaterTitles } from '../accept/later-titles.ts';
-import { inheritHistory, warningsOfNewFiles } from '../accept/new-files.ts';
-import { checkPartialJoins } from '../accept/partial-joins.ts';
 import { requireColumns } from '../accept/required-columns.ts';
-import { requireUnchanged } from '../accept/unchanged-files.ts';
+import { continueState, resolveRun } from '../accept/scheduled-run.ts';
 import { checkUploads, copyUploads, requireInputs } from '../accept/uploaded-inputs.ts';
 import { type Context, isRestore, resetsHistory } from '../decide/command.ts';
 import type { AcceptedFacts, OpenedFacts, Role } from '../decide/facts.ts';
@@ -51,7 +49,6 @@ import { Restore } from '../savepoints/restore.ts';
 import type { RestoredSink } from '../savepoints/restore-sinks.ts';
 import { positionSuffix, withFilePositions } from '../streams/file-positions.ts';
 import type { ViewOrigin } from '../streams/followed-views.ts';
-import { refusePartialTables } from '../streams/lookup-tables.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
 import { chooseReaders } from '../streams/several-readers.ts';
@@ -230,39 +227,32 @@ async function acceptFresh(
     ? await withFirstFiles(fs, { id, spec: job.spec }, role.rebuilt)
     : job.spec;
   await makePipedFiles(fs, id, spec);
-  const run = {
-    id,
-    spec,
-    written: facts.definition ?? spec,
-    requireUnchanged: command.requireUnchanged === true,
-  };
   const isReset = resetsHistory(command, role);
-  const { seen, warnings } = await inheritHistory(options, run, isReset);
-  const listed = await resolveInputLists(fs, id, spec, seen);
-  if (seen !== null) await refusePartialTables({ id, spec: listed.spec }, job.streams, fs);
-  const stdinBytes = client?.stdinBytes;
-  const resolving = { ...options, isRebuild: role.rebuilt !== null };
-  const opened = { ...job, stdinBytes, previous: previousQueries(options.known, spec.name) };
-  const resolved = await resolveJob(id, opened, listed.spec.sources, resolving);
+  const resolved = await resolveRun(
+    { ...options, isRebuild: role.rebuilt !== null },
+    {
+      command,
+      job: { ...job, stdinBytes: client?.stdinBytes },
+      spec,
+      written: facts.definition ?? spec,
+      destinations,
+      isReset,
+    },
+  );
   checkClient(client, resolved.spec);
   await checkLaterTitles({ id, spec: resolved.spec, fs });
-  if (command.requireUnchanged) await requireUnchanged({ id, spec: resolved.spec }, fs);
   if (command.requireColumns) await requireColumns({ id, spec: resolved.spec, fs });
   await checkFiles({ id, spec: resolved.spec, fs });
-  const notes = [
-    ...warnings,
-    ...warningsOfNewFiles(job, run.written, resolved.spec),
-    ...(seen === null ? [] : await checkPartialJoins({ id, spec: resolved.spec }, fs)),
-    ...listed.notes,
-    ...resolved.notes,
-  ];
+  const notes = [...resolved.notes];
   // An incremental load remembers only the files that it has read.
-  if (seen === null && resolved.skipped)
+  if (!resolved.skipsSeen && resolved.skipped)
     notes.push(...(await skipFolders({ id, spec: resolved.spec }, resolved.skipped, fs)));
   const checked = { id, spec: resolved.spec };
   const host = { ...connectorHost(options, id), note: (text: string) => void notes.push(text) };
   const continued = isReset ? resolved.spec : await withContinuedSources(options, checked, host);
-  return { ...(await fitSinks(fs, { id, spec: continued }, destinations)), notes };
+  const fitted = await fitSinks(fs, { id, spec: continued }, destinations);
+  await continueState(options, command, fitted.spec);
+  return { ...fitted, notes };
 }
 
 /**
@@ -317,5 +307,6 @@ async function acceptRepeat(
   await checkOperators(operators, { id, spec: plan.spec });
   await checkQueries(options, { ...plan, id });
   await storeScripts(fs, id, { spec: plan.spec, manifest });
+  await continueState(options, command, spec);
   return { spec, destinations, notes: [] };
 }

@@ -20,6 +20,7 @@ import {
 import { present } from '../../core/index.ts';
 import {
   type FieldTypes,
+  isEndless,
   isPipe,
   isQueryJob,
   type JobSpec,
@@ -77,7 +78,9 @@ export class QueryFacts {
       const upstream = spec.stages.flatMap((stage, i) =>
         stages.includes(stage.name) ? sourcesReaching(spec, i + 1) : [],
       );
-      const follow = [...numbers, ...upstream].some((number) => spec.sources[number].follow);
+      const follow = [...numbers, ...upstream].some((number) =>
+        isEndless(spec, spec.sources[number]),
+      );
       const table =
         stages.length > 0
           ? { index: -1, facts: { partitions: [], isStage: true }, files: [], samples: [] }

@@ -13,6 +13,7 @@ import {
   isTable,
   isUpsert,
   type JobSpec,
+  keepsState,
   NO_FIELD,
   type QueryResults,
   type SinkSpec,
@@ -43,7 +44,8 @@ export function sinkOfQuery(spec: JobSpec, given: SinkSpec, plan: QueryResults):
   const takesQueryKey = plan.key !== null && (plan.isKeyOptional !== true || isUpsert(sink));
   const canBeMaintained = upserts && (isTable(sink) || takesQueryKey || sink.keyBy.length > 0);
   const hasKey = plan.key !== null || sink.keyBy.length > 0;
-  const needsUpserts = !plan.appendOnly || (plan.isMaintained === true && hasKey);
+  const needsUpserts =
+    !plan.appendOnly || (plan.isMaintained === true && hasKey && !keepsState(spec));
   const keepsLatest = isUpsert(sink) || (needsUpserts && canBeMaintained);
   if (!keepsLatest) return sink;
 

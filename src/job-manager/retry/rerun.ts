@@ -12,6 +12,7 @@ import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   type DeadLetterLine,
   earlierLettersFileName,
+  earlierStateFileName,
   hasGoneOn,
   inputLogFileName,
   inputsFileName,
@@ -256,6 +257,7 @@ export async function copyInputs(fs: FileSystem, { id, spec }: JobPlan, to: stri
   const names = (job: string): string[] => [
     seenFileName(job),
     earlierLettersFileName(job),
+    earlierStateFileName(job),
     writtenFileName(job),
     ...spec.sources.flatMap((_, i) => named.map((nameOf) => nameOf(job, i))),
   ];

@@ -6,7 +6,14 @@
  * task.
  */
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobPlan, type JobSpec, nextCode, stageOf, stageSpecOf } from '../../job/index.ts';
+import {
+  type JobPlan,
+  type JobSpec,
+  keepsState,
+  nextCode,
+  stageOf,
+  stageSpecOf,
+} from '../../job/index.ts';
 import { firstSlots, seedState } from '../../worker/index.ts';
 import {
   beginningOf,
@@ -26,6 +33,8 @@ export interface StateRestoreOptions extends StateProcessOptions {
   /** The steps whose state is left behind. */
   readonly dropState: readonly string[];
   readonly refused: (problem: string) => Error;
+  /** The advice, besides undoing the edit, for state that does not fit the code. */
+  readonly remedy?: string;
 }
 
 export class StateRestore {
@@ -72,7 +81,7 @@ export class StateRestore {
   }
 
   async #start(name: string): Promise<{ readonly process: StateProcess }> {
-    const { saved, plan, origins, refused } = this.#options;
+    const { saved, plan, origins, refused, remedy } = this.#options;
     const successor = successorOf(name, saved.spec, plan.spec);
     const stages = partsOf(plan, successor);
     if (stages.length === 0) {
@@ -80,7 +89,12 @@ export class StateRestore {
         `it has state for the stage ${name}, and the job has no Python stage of that name; keep the name`,
       );
     }
-    const process = await StateProcess.start(this.#options, { plan, stage: stages[0] }, refused);
+    const process = await StateProcess.start(
+      this.#options,
+      { plan, stage: stages[0] },
+      refused,
+      remedy,
+    );
     this.#file = { name, process };
     const parts = stages.map((stage) => ({
       stage,
@@ -92,7 +106,8 @@ export class StateRestore {
     const renamed = origins.flatMap((origin, i) =>
       origin < 0 ? [] : [[saved.spec.sources[origin].file, plan.spec.sources[i].file]],
     );
-    const generation = plan.spec.savepoint?.generation;
+    const generation = plan.spec.savepoint?.generation ?? plan.spec.stateGeneration;
+    const isNextRun = keepsState(plan.spec);
     const exhausted = stages
       .flatMap((stage) => stageSpecOf(plan, stage).part?.inputs ?? [])
       .filter(
@@ -104,7 +119,7 @@ export class StateRestore {
     await process.request({
       ...beginningOf(plan, stages[0]),
       dropped,
-      target: { parts, renamed, generation, exhausted, origins },
+      target: { parts, renamed, generation, exhausted, origins, isNextRun },
     });
     return this.#file;
   }

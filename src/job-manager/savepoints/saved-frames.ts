@@ -26,6 +26,7 @@ import {
   isUpsert,
   type JobPlan,
   type JobSink,
+  keepsState,
   requestKeysFileName,
   sinksOf,
   stageSpecOf,
@@ -51,6 +52,7 @@ export function obstacle(plan: JobPlan, cut: Cut | null, isFinal: boolean): stri
   const { exactlyOnce, sources, stages } = plan.spec;
   if (!exactlyOnce)
     return 'it runs at-least-once, so its tasks do not log their progress; remove `exactlyOnce: false`';
+  if (keepsState(plan.spec)) return 'it is a scheduled run, which leaves its state to the next one';
   for (const [i, { file }] of sources.entries()) {
     if (isPipe(file))
       return 'it reads stdin, which has no position to continue from; read a file instead';

@@ -335,7 +335,7 @@ class SavepointWriter {
 const APPEND_BYTES = 1024 * 1024;
 
 /** Writes `pieces` to a new file, in appends of about `APPEND_BYTES`. */
-async function storeBytes(
+export async function storeBytes(
   fs: FileSystem,
   name: string,
   pieces: AsyncIterable<Uint8Array>,

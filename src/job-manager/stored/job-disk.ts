@@ -6,7 +6,7 @@
  *       until its results are complete in their sink.
  *   D2  What a later run needs stays while the job is in the control log: its record, the markers, the
  *       earlier contents of its output, its table with `keep: last`, its dead letters, its log, and the
- *       list of inputs that were read if the next run is to read others.
+ *       list of inputs that were read if the next run is to read others, and the state that it continues.
  *   D3  A job is marked as cleaned before its logs are removed, so that this is never mistaken for corruption.
  *   D4  Results that exist nowhere else are kept: those of a cluster job that writes to stdout.
  *   D5  Logs expire only if their job ended under a release that has expiry. Those of the first release
@@ -29,8 +29,10 @@ import {
   earlierFileName,
   earlierLettersFileName,
   earlierRowsFileName,
+  earlierStateFileName,
   earlierTableFileName,
   exportedFileName,
+  inputLogFileName,
   inputsFileName,
   isPipe,
   isStateful,
@@ -38,6 +40,7 @@ import {
   type JobPlan,
   jobOfFile,
   KEPT_UNTIL_FILE,
+  keepsState,
   leftFileName,
   letterFileNames,
   movedStatesFileName,
@@ -136,7 +139,7 @@ export class JobDisk {
     const states = plan.tasks
       .filter(({ stage }) => stage > 0 && isStateful(plan, stage))
       .flatMap((task) => [replayFileName(task), statesFileName(task), movedStatesFileName(task)]);
-    await removeFiles(fs, states, isOver);
+    if (!keepsState(plan.spec)) await removeFiles(fs, states, isOver);
     // If a script has code after `run()`, a node may still have to run that, so it stays as long as the logs.
     const hasCodeAfterRun = [...record.tasks.values()].some(
       ({ done }) => (done?.[AFTER_RUN] ?? 0) > 0,
@@ -232,11 +235,14 @@ function neededFiles(plan: JobPlan): ReadonlySet<string> {
     cleanedFileName(id),
     acknowledgementFileName(id),
     ...letterFileNames(id),
+    earlierStateFileName(id),
     seenFileName(id),
     leftFileName(id),
     jobLogName(id),
   ];
   if (readsNewFiles(spec)) names.push(...filesOfSources(plan));
+  for (const task of keepsState(spec) ? plan.tasks : [])
+    names.push(walFileName(task), statesFileName(task), inputLogFileName(task));
   for (const output of sinksOf(plan)) {
     const kept = [earlierFileName, earlierTableFileName, exportedFileName, replacedFileName];
     names.push(...kept.map((nameOf) => nameOf(output)), earlierRowsFileName(output));

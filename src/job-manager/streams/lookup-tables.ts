@@ -10,6 +10,7 @@ import {
   isPipe,
   type JobPlan,
   type JobSpec,
+  keepsState,
   readsNewFiles,
   sourceReaders,
   sourcesReaching,
@@ -26,7 +27,7 @@ interface Table extends Lookup {
   readonly sources: readonly number[];
   /** They come through no other stage, and no other stage reads those sources. */
   readonly isDirect: boolean;
-  /** The stage that reads it has a source that may never end. */
+  /** The stage that reads it has a source that may never end, or keeps its state for another run. */
   readonly isEndless: boolean;
 }
 
@@ -43,17 +44,21 @@ function tablesOf(spec: JobSpec, streams: Streams): Table[] {
       const isDirect =
         upstream.length === 0 &&
         input.numbers.every((source) => sourceReaders(stages, source).length === 1);
-      const isEndless = sourcesReaching(spec, i + 1).some(
-        (source) => spec.sources[source].follow || isPipe(spec.sources[source].file),
-      );
+      const isEndless =
+        keepsState(spec) ||
+        sourcesReaching(spec, i + 1).some(
+          (source) => spec.sources[source].follow || isPipe(spec.sources[source].file),
+        );
       return { ...lookup, sources: [...input.numbers, ...upstream], isDirect, isEndless };
     }),
   );
 }
 
 /** Why a table cannot be reloaded, with the remedy; null if it can. */
-function obstacleOf({ sources }: JobSpec, table: Table): string | null {
-  if (table.obstacle !== null) return table.obstacle;
+function obstacleOf(spec: JobSpec, table: Table): string | null {
+  const { sources } = spec;
+  // A query gets a version of its table in each scheduled run, although it does not watch it.
+  if (table.obstacle !== null && !(table.isOfQuery && keepsState(spec))) return table.obstacle;
   if (!table.isDirect || table.sources.length !== 1)
     return 'it is not a source of its own; give the table a path in the Python file';
   const source = sources[table.sources[0]];

@@ -73,6 +73,8 @@ export interface InputFacts {
   readonly ordersUpserts?: boolean;
   /** For a job that is only described: the data format that it has, or will get. */
   readonly dataFormat?: JobSpec['dataFormat'];
+  /** For a scheduled run that keeps its state. */
+  readonly stateGeneration?: number | undefined;
   /** The queries of the job that this one continues. */
   readonly queries?: JobSpec['queries'];
   /** The written stages whose query runs in several tasks (`partition-queries.ts`). */
@@ -89,8 +91,9 @@ export interface InputFacts {
 
 /** What was decided when `stored` was accepted, and cannot change within the life of its state. */
 export function storedFacts(stored: JobSpec): Omit<InputFacts, 'sources'> {
-  const { stages, queries } = stored;
+  const { stages, queries, stateGeneration } = stored;
   return {
+    ...(stateGeneration !== undefined && { stateGeneration }),
     anyOrder: stages.some(({ anyOrder }) => anyOrder),
     perFile: stages.some(({ part }) => part?.plan.perFile === true),
     replicated: stages.flatMap(({ part }) => (part?.mode === 'replicated' ? part.of : [])),
@@ -140,7 +143,12 @@ export async function planStreams(
     return { ...stage, anyOrder: facts.anyOrder && stage.part !== undefined && isStateful };
   });
   const { dataFormat } = described.spec;
-  const spec = { ...expanded, stages, sources: facts.sources, ...(dataFormat && { dataFormat }) };
+  const { sources: listed, stateGeneration } = facts;
+  const decided = {
+    ...(dataFormat && { dataFormat }),
+    ...(stateGeneration !== undefined && { stateGeneration }),
+  };
+  const spec = { ...expanded, stages, sources: listed, ...decided };
   checkStageInputs(spec, job.streams);
   const reading = spec.sources.map((_, i) => readingSources(spec, job.streams, i));
   const sources = spec.sources.map((source, i) => {

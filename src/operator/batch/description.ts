@@ -100,6 +100,7 @@ const source = z.object({
       /** Why it cannot be reloaded, with the remedy. */
       obstacle: text.nullable(),
       reloadMs: z.number().int().min(1).nullable(),
+      isOfQuery: z.literal(true).optional(),
     })
     .optional(),
 });

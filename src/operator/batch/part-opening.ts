@@ -87,6 +87,8 @@ export interface PartOpening {
   readonly unbounded: readonly string[];
   /** The file's sources that are followed. */
   readonly followed: readonly string[];
+  /** Only in a scheduled run that keeps its state: the sources that the next run continues. They count as followed. */
+  readonly scheduled?: readonly string[];
   /** The file's sources that are lookup tables and come in versions. */
   readonly reloaded?: readonly string[];
   /** The version of the Python package that started the job. */

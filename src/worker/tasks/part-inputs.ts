@@ -11,13 +11,16 @@ import { present } from '../../core/index.ts';
 import {
   ALL_ROWS,
   canRebuild,
+  continuesRows,
   isAwaitedTable,
   isBundled,
+  isEndless,
   isHeldBehindStage,
   isPipe,
   isScanningPart,
   isTable,
   type JobPlan,
+  keepsState,
   obstacleInLookups,
   partStages,
   queriesOf,
@@ -59,6 +62,7 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
     step,
     { digest, binding, threads },
   ]);
+  const followed = sourcesFedBy(plan, part, (source) => isEndless(plan.spec, source));
   const views = viewsOf(queriesOf(plan.spec, { part }));
   return {
     part: { name: part.name, plan: part.plan, outputs, ...(code && { names }) },
@@ -73,8 +77,9 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
     inputs,
     sinks: sinkFeeds(plan.spec, stage),
     ...transactionsOf(plan, stage),
-    unbounded: sourcesFedBy(plan, part, isUnbounded),
-    followed: sourcesFedBy(plan, part, ({ follow }) => follow),
+    unbounded: sourcesFedBy(plan, part, (one) => isUnbounded(one) || isEndless(plan.spec, one)),
+    followed,
+    ...(keepsState(plan.spec) && { scheduled: followed }),
   };
 }
 
@@ -82,7 +87,7 @@ function neverRebuilds({ spec }: JobPlan): boolean {
   const losesInput = spec.sources.some(
     ({ isRemoved }, index) => !isRemoved && !canRebuildFrom({ id: '', spec }, index),
   );
-  return losesInput || obstacleInLookups(spec) !== null;
+  return losesInput || keepsState(spec) || obstacleInLookups(spec) !== null;
 }
 
 function transactionsOf(plan: JobPlan, stage: number): Pick<PartOpening, 'transactions'> {
@@ -90,7 +95,7 @@ function transactionsOf(plan: JobPlan, stage: number): Pick<PartOpening, 'transa
   const terms = [...transactionalOutputs(plan, stage)].map(([name, { sink, ...output }]) => [
     name,
     {
-      replaces: sink.again !== 'append',
+      replaces: !continuesRows(sink),
       // A plug-in gets whole rows, without the notes that only the engine's own tables read.
       isTable: isTable(sink) && sink.connector?.plugin === undefined,
       isMaintained: sink.isMaintained,

@@ -2,6 +2,7 @@
 import {
   isScanningPart,
   type JobPlan,
+  keepsState,
   queriesOf,
   stageSpecOf,
   transactionalOutputs,
@@ -11,11 +12,12 @@ import { CAUGHT_UP, CLOSING, type InboxBatch, RESTORED } from '../channels/input
 
 /**
  * Whether the stage may postpone results: it has a query, or a `timed` step that sorts its input. After an edit,
- * results may also be waiting for its first commit mark.
+ * results may also be waiting for its first commit mark. A scheduled run commits its state with the closing marker.
  */
 export function needsMarkers(plan: JobPlan, stage: number): boolean {
   const spec = stageSpecOf(plan, stage);
   if (isScanningPart(spec.part)) return false;
+  if (keepsState(plan.spec) && spec.part !== undefined) return true;
   const sinks = plan.spec.editedGraph ? [...transactionalOutputs(plan, stage).values()] : [];
   if (sinks.some(({ sink }) => sink.committedBy !== undefined)) return true;
   const steps = spec.part?.details ?? [];

@@ -131,7 +131,8 @@ kafkaTest(
     await client.produce('load', [{ value: 'not a row' }]);
     t.regex((await place.run([...job, '--strict'])).stderr, /the job is strict/);
     await produceIds(client, 'load', 5);
-    t.regex(await place.done(t, job), /1 record failed in earlier runs/);
+    t.is((await place.run(job)).code, 4);
+    await place.done(t, ['dlq', 'dismiss', 'load']);
 
     await client.call('delete_group', 'load');
     await produceIds(client, 'load', 6);
@@ -236,3 +237,39 @@ kafkaTest(
     t.is(await load(), '{"n":0,"next":null}\n', 'the empty run has passed its columns on');
   },
 );
+
+kafkaTest(
+  'scheduled totals continue, and a tombstone deletes a row of an earlier run',
+  async (t, { client, url, place }) => {
+    await client.create('stock', 1);
+    const source = `${url('stock')}?start=group&group=stock`;
+    const query = `SELECT shop, sum(n) AS n FROM '${source}' AS stock GROUP BY shop`;
+    const sink = 'sqlite:shop.db/stock?keep=last&keyBy=shop';
+    const load = async (...messages: [id: number, n: number | null][]): Promise<number[]> => {
+      const value = (id: number, n: number | null) =>
+        n === null ? null : JSON.stringify({ id, shop: 'a', n });
+      await client.produce(
+        'stock',
+        messages.map(([id, n]) => ({ key: `${id}`, value: value(id, n), partition: 0 })),
+      );
+      await place.done(t, ['sql', query, '--key', 'stock=id', '--name', 'stock', '-o', sink]);
+      return (await sqlite(place.path('shop.db'), 'SELECT n FROM stock')).map(Number);
+    };
+    t.deepEqual(await load([1, 30], [2, 40]), [70]);
+    await client.call('truncate', 'stock', 0, 2);
+    t.deepEqual(await load(), [70]);
+    t.deepEqual(await load([3, 5], [1, null]), [45]);
+  },
+);
+
+kafkaTest('a second export does not replace the first', async (t, { client, url, place }) => {
+  await client.create('twice', 1);
+  const words = ['sql', `FROM '${url('twice')}?start=group&group=twice'`, '-o', 'ids.jsonl'];
+  await produceIds(client, 'twice', 1);
+  await place.done(t, words);
+  await produceIds(client, 'twice', 2);
+  t.regex((await place.run(words)).stderr, /ids\.jsonl has messages that an earlier run exported/);
+  t.deepEqual(place.lines('ids.jsonl'), ['{"id":1}']);
+  await place.done(t, [...words, '--overwrite']);
+  t.deepEqual(place.lines('ids.jsonl'), ['{"id":2}']);
+});

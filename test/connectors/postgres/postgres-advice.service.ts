@@ -68,20 +68,18 @@ serialTest('after a duplicate key, the same command runs an edited query', async
   await job.shows(job.start(query), '1|10', '3|20');
 });
 
-serialTest('a repaired file is loaded only if a key rejects its repeated rows', async (t) => {
-  // None of these keys rejects the first row, whose tag is null.
-  await server.sql(`CREATE TABLE fares (n serial PRIMARY KEY, id int, tag text UNIQUE, fare int);
-    CREATE UNIQUE INDEX ON fares (id) WHERE id > 1`);
+serialTest('a scheduled load continues its totals, and notices a lost table', async (t) => {
   const place = new Place(t);
   const secret = `password.file=${place.write('password', PASSWORD)}`;
-  const url = `${server.directUrl('fares')}?${secret}&again=new-files`;
-  const words = ['sql', "FROM 'in'", '--types=fare=INT', '--to', url];
-  place.write('in/1.csv', 'id,tag,fare\n1,,5\n2,b,six\n');
+  const url = `${server.directUrl('fares')}?${secret}&again=new-files&keep=last&keyBy=tag`;
+  const words = ['sql', "SELECT tag, sum(fare) AS fare FROM 'in' GROUP BY tag", '--to', url];
+  place.write('in/1.csv', 'tag,fare\na,5\nb,6\n');
   await place.done(t, words);
-  place.write('in/1.csv', 'id,tag,fare\n1,,5\n2,b,6\n');
-  t.regex((await place.run(words)).stderr, /1\.csv has changed since it was loaded/);
+  await place.done(t, words);
+  place.write('in/2.csv', 'tag,fare\nb,2\n');
+  await place.done(t, words);
+  t.deepEqual(await server.sql('SELECT fare FROM fares ORDER BY tag'), ['5', '8']);
 
-  await server.sql('CREATE UNIQUE INDEX ON fares (id)');
-  t.regex(await place.done(t, words), /rejects the rows whose key \(id\)/);
-  t.deepEqual(await server.sql('SELECT fare FROM fares ORDER BY id'), ['5', '6']);
+  await server.sql('DROP TABLE fares');
+  t.regex((await place.run(words)).stderr, /lacks what the previous run wrote/);
 });

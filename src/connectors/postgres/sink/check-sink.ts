@@ -12,7 +12,6 @@ import type { FieldTypes, SinkSpec } from '../../../job/index.ts';
 import { findDefinition, tableProblem } from '../../../views/index.ts';
 import type { CheckContext } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
-import { findRepeatGuard } from '../../sql/repeat-guard.ts';
 import { nameList } from '../../sql/statements.ts';
 import {
   declaredColumns,
@@ -44,7 +43,6 @@ import { copiedType, isNumeric } from './copied-types.ts';
 import { isUnlogged, mayKeepMarker } from './crash-marker.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
 import { hasHashedKey } from './long-keys.ts';
-import { mirrorFacts } from './mirror-table.ts';
 import { isOwnTable, mayAlterOwn } from './own-table.ts';
 import { hasOwnKey } from './reshape-table.ts';
 import { inspectAtSubmission, isExact, mayBeStale } from './table-inspection.ts';
@@ -131,7 +129,6 @@ async function checkTarget(
   const findings = {
     ...(generated.length > 0 && { generated }),
     ...(await findingsAbout(context, connection, table)),
-    ...(await repeatGuardOf(context, connection, table)),
     ...(context.options.parallel && !isOwnTable(table) && { isUsersTable: true as const }),
     ...(context.options.parallel && (await connectionLimit(connection))),
   };
@@ -246,31 +243,6 @@ async function problemForServer(
   const { schema, name } = present(context.spec.resultView, 'the table of a view knows that view');
   const view = await findDefinition(connection, { schema, table: name });
   return view === null ? null : tableProblem(connection, view.oid, table);
-}
-
-function repeatGuardOf(
-  { spec }: Context,
-  connection: Connection,
-  table: TableDefinition,
-): Promise<Findings> {
-  return findRepeatGuard(spec, {
-    async uniqueKeys() {
-      const { uniqueKeys } = await mirrorFacts(connection, table, false);
-      return uniqueKeys.map((key) =>
-        table.columns.filter(({ name }) => key.columns.includes(name)),
-      );
-    },
-    async mayHaveRow(condition) {
-      const seesAllRows =
-        "has_table_privilege($1::oid, 'SELECT') AND NOT row_security_active($1::oid)";
-      if (!(await holds(connection, seesAllRows, [table.oid]))) return true;
-      return rowsSatisfy(
-        connection,
-        `EXISTS (SELECT FROM ${quoteTable(table)} WHERE ${condition})`,
-      );
-    },
-    isSame: (name, other) => name === other,
-  });
 }
 
 async function checkWritePrivileges(

@@ -1,0 +1,180 @@
+/** A scheduled run continues the totals, joins, deduplication and windows of the runs before it. */
+import { copyFileSync, rmSync } from 'node:fs';
+import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
+import { Place } from './helpers/place.ts';
+import { tableRows } from './helpers/table-rows.ts';
+
+const APPENDED = 'sqlite:shop.db/t?again=new-files';
+const UPSERTED = `${APPENDED}&keep=last&keyBy=shop`;
+const TOTALS = "SELECT shop, sum(n) AS n FROM 'in' GROUP BY shop";
+
+/** A job that is run again and again. */
+class Load {
+  readonly place: Place;
+  readonly #t: ExecutionContext;
+  readonly #words: readonly string[];
+  #nights = 0;
+
+  constructor(t: ExecutionContext, script: string, url: string, file = 'load.sql') {
+    this.place = new Place(t);
+    this.place.write(file, script);
+    this.#t = t;
+    this.#words = ['run', file, '-o', url];
+  }
+
+  /** Adds a file to the folder `in`. */
+  add(...lines: string[]): this {
+    this.#nights += 1;
+    this.place.write(`in/${this.#nights}.csv`, `${lines.join('\n')}\n`);
+    return this;
+  }
+
+  /** Each row as its values, sorted. */
+  get rows(): string[] {
+    const rows = tableRows(this.place.path('shop.db'), 't');
+    return rows.map((row) => Object.values(row).join(' ')).sort();
+  }
+
+  async gives(rows: string[], ...options: string[]): Promise<void> {
+    await this.place.done(this.#t, [...this.#words, ...options]);
+    this.#t.deepEqual(this.rows, rows);
+  }
+
+  async fails(code: number, message: RegExp, ...options: string[]): Promise<void> {
+    const ended = await this.place.run([...this.#words, ...options]);
+    this.#t.is(ended.code, code, ended.stderr);
+    this.#t.regex(oneLine(ended.stderr), message);
+  }
+}
+
+test.serial('totals continue without their files, and through wider types', async (t) => {
+  const load = new Load(t, `${TOTALS} HAVING sum(n) < 100`, UPSERTED);
+  await load.add('shop,n', 'a,30', 'a,40', 'b,1').gives(['a 70', 'b 1']);
+  await load.add('shop,n', 'a,5', 'c,2').gives(['a 75', 'b 1', 'c 2']);
+  rmSync(load.place.path('in/1.csv'));
+  await load.place.done(t, ['clean', 'load', '--yes']);
+  await load.add('shop,n', 'a,50', 'c,2.5').gives(['b 1', 'c 4.5']);
+
+  await load.fails(2, /no earlier run of load is known/, '--data', 'other');
+  load.place.write('in/3.csv', 'shop,n\nc,3\n');
+  await load.fails(2, /3\.csv has changed since it was loaded/);
+  await load.gives(['a 5', 'c 5'], '--replace-rows');
+});
+
+test.serial('a run that does not count leaves the state as it was', async (t) => {
+  const load = new Load(t, TOTALS, UPSERTED);
+  const strict = ['--strict', '--types=n=INTEGER'];
+  await load.add('shop,n', 'a,1').gives(['a 1'], ...strict);
+  await load.place.done(t, ['run', 'load.sql']); // a trial that only prints its results
+  await load.add('shop,n', 'a,2', 'a,four').fails(1, /strict/, ...strict);
+  load.place.write('in/2.csv', 'shop,n\na,2\na,4\n');
+  await load.gives(['a 7'], ...strict);
+
+  load.place.write('load.sql', TOTALS.replace('sum', 'max'));
+  await load.fails(2, /cannot continue its earlier runs.*--replace-rows/, ...strict);
+  await load.gives(['a 4'], ...strict, '--replace-rows');
+});
+
+test.serial('totals are never replaced by a part after runs without state', async (t) => {
+  const load = new Load(t, TOTALS, UPSERTED);
+  await load.add('shop,n', 'a,1').gives(['a 1'], '--stateless');
+  await load.add('shop,n', 'a,2').gives(['a 3']);
+  await load.add('shop,n', 'b,4').gives(['a 3', 'b 4'], '--stateless');
+  rmSync(load.place.path('in/1.csv'));
+  await load.add('shop,n', 'a,8').fails(2, /kept no state.*--drop-state.*--stateless/);
+  t.deepEqual(load.rows, ['a 3', 'b 4']);
+});
+
+test.serial('appended totals are those of each run', async (t) => {
+  const load = new Load(t, TOTALS, APPENDED);
+  await load.add('shop,n', 'a,1', 'a,2').gives(['a 3']);
+  await load.add('shop,n', 'a,4').gives(['a 3', 'a 4']);
+});
+
+test.serial('a join matches the rows of earlier runs', async (t) => {
+  const load = new Load(t, "SELECT city, n FROM 'in' JOIN 'shops' USING (shop)", APPENDED);
+  load.place.write('shops/1.csv', 'shop,city\na,Oslo\n');
+  await load.add('shop,n', 'a,1', 'b,2').gives(['Oslo 1']);
+  load.place.write('shops/2.csv', 'shop,city\nb,Rome\n');
+  await load.add('shop,n', 'a,3').gives(['Oslo 1', 'Oslo 3', 'Rome 2']);
+});
+
+test.serial('an outer join whose rows would change is refused', async (t) => {
+  const load = new Load(t, "SELECT city, n FROM 'in' LEFT JOIN 'shops.csv' USING (shop)", APPENDED);
+  load.place.write('shops.csv', 'shop,city\na,Oslo\n');
+  await load.add('shop,n', 'a,1').fails(2, /cannot keep its state.*lookup\(\).*--stateless/);
+  await load.gives(['Oslo 1'], '--stateless');
+});
+
+test.serial('each run reads the lookup table of a total again', async (t) => {
+  const query =
+    "SELECT city AS shop, sum(n) FROM 'in' JOIN lookup('shops.csv') USING (shop) GROUP BY 1";
+  const load = new Load(t, query, UPSERTED);
+  load.place.write('shops.csv', 'shop,city\na,Oslo\nb,Oslo\n');
+  await load.add('shop,n', 'a,1', 'b,2').gives(['Oslo 3']);
+  load.place.write('shops.csv', 'shop,city\na,Oslo\nb,Rome\n');
+  await load.add('shop,n', 'a,4', 'b,8').gives(['Oslo 7', 'Rome 8']);
+});
+
+test.serial('a deduplication remembers the keys of earlier runs', async (t) => {
+  const load = new Load(t, "SELECT DISTINCT shop FROM 'in'", APPENDED);
+  await load.add('shop,n', 'a,1', 'a,2').gives(['a']);
+  await load.add('shop,n', 'a,3', 'b,4').gives(['a', 'b']);
+});
+
+test.serial(
+  'each run is sorted, and a window stays open until a later one passes its end',
+  async (t) => {
+    const windows = "tumble(timed('in', 'ts'), ts, INTERVAL '1 day')";
+    const query = `SELECT day(window_start), count(*) FROM ${windows} GROUP BY window_start`;
+    const load = new Load(t, query, APPENDED);
+    await load.add('ts,n', '2026-06-02 10:00:00,1', '2026-06-01 10:00:00,1').gives(['1 1']);
+    await load.add('ts,n', '2026-06-03 10:00:00,1', '2026-06-02 11:00:00,1').gives(['1 1', '2 2']);
+  },
+);
+
+test.serial('a Python window stays open too', async (t) => {
+  const script = `import rainstorm
+from rainstorm import agg
+days = rainstorm.csv('in').aggregate({'n': agg.count()}, time='ts', every='1d')
+days.transform(lambda day: {'day': day.start[:10], 'n': day.n}).run()
+`;
+  const load = new Load(t, script, APPENDED, 'load.py');
+  await load.add('ts,n', '2026-06-02 10:00:00,1', '2026-06-01 10:00:00,1').gives(['2026-06-01 1']);
+  load.add('ts,n', '2026-06-03 10:00:00,1', '2026-06-02 11:00:00,1');
+  await load.gives(['2026-06-01 1', '2026-06-02 2']);
+});
+
+test.serial('Python steps continue too', async (t) => {
+  const script = `import rainstorm
+from rainstorm import agg
+cities = rainstorm.csv('shops.csv')
+rows = rainstorm.csv('in').unique('id')
+
+@rows.join(cities, key='shop')
+def located(row, shop):
+    return {'city': shop.city}
+
+rows.aggregate({'n': agg.count()}, key='city').run()
+`;
+  const load = new Load(t, script, `${APPENDED}&keep=last&keyBy=city`, 'load.py');
+  load.place.write('shops.csv', 'shop,city\na,Oslo\n');
+  await load.add('id,shop', '1,a', '2,a').gives(['Oslo 2'], '--tasks', '2');
+  load.place.write('shops.csv', 'shop,city\na,Oslo\nb,Rome\n');
+  await load.add('id,shop', '2,a', '3,a', '4,b').gives(['Oslo 3', 'Rome 1'], '--tasks', '2');
+});
+
+test.serial('a database that lacks the previous run is refused', async (t) => {
+  const load = new Load(t, "FROM 'in'", APPENDED);
+  const [database, backup] = ['shop.db', 'backup.db'].map((name) => load.place.path(name));
+  await load.add('shop,n', 'a,1').gives(['a 1']);
+  copyFileSync(database, backup);
+  await load.gives(['a 1']); // nothing is new
+  await load.add('shop,n', 'b,2').gives(['a 1', 'b 2']);
+  copyFileSync(backup, database);
+  await load.add('shop,n', 'c,3').fails(2, /lacks what the previous run wrote.*--replace-rows/);
+  rmSync(database);
+  await load.fails(2, /lacks what the previous run wrote/);
+  await load.gives(['a 1', 'b 2', 'c 3'], '--replace-rows');
+});
