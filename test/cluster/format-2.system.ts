@@ -5,7 +5,13 @@
 import test from 'ava';
 import { command } from '../cli/helpers.ts';
 import { checkInterruption, checkResults } from '../fixtures/format-2/checks.ts';
-import { ARCHIVES, CLUSTER, CLUSTER_JOBS, JOBS, nodeArguments } from '../fixtures/format-2/contents.ts';
+import {
+  ARCHIVES,
+  CLUSTER,
+  CLUSTER_JOBS,
+  JOBS,
+  nodeArguments,
+} from '../fixtures/format-2/contents.ts';
 import { unpacedStarter } from '../fixtures/stored-rate.ts';
 
 const LONG_MS = 280_000;

@@ -5,7 +5,13 @@
 import test from 'ava';
 import { command } from '../cli/helpers.ts';
 import { checkFinished, checkRecords, recordsIn } from '../fixtures/format-3/checks.ts';
-import { ARCHIVES, CLUSTER, CLUSTER_JOBS, JOBS, nodeArguments } from '../fixtures/format-3/contents.ts';
+import {
+  ARCHIVES,
+  CLUSTER,
+  CLUSTER_JOBS,
+  JOBS,
+  nodeArguments,
+} from '../fixtures/format-3/contents.ts';
 import { unpacedStarter } from '../fixtures/stored-rate.ts';
 
 const LONG_MS = 280_000;

@@ -53,7 +53,7 @@ test('inputs that are taken in again count once, whatever is killed', async (t) 
     return startProcess(t, line, { cwd, env }).ended;
   };
   const first = await run(['run', 'job.yaml']);
-  t.is(first.code, 0, first.stderr);
+  t.is(first.code, 4, first.stderr);
   const before = readFileSync(join(cwd, 'out.txt'), 'utf8');
 
   writeFileSync(join(cwd, 'parse.py'), script("line[7:].removeprefix('bad ')"));

@@ -12,7 +12,7 @@ const FILES = 200;
 const LINES = 40;
 const START = 1_700_000_000;
 
-async function prepare(t: ExecutionContext, source: string, steps: string): Promise<KilledRun> {
+async function prepare(t: ExecutionContext, source: string, steps: string, maxDeadLetters = 0): Promise<KilledRun> {
   const dir = tmpDir(t);
   mkdirSync(join(dir, 'in'));
   writeFileSync(join(dir, 's.py'), `import rainstorm\ns = rainstorm.jsonl()\n${steps}\ns.run()\n`);
@@ -22,6 +22,7 @@ async function prepare(t: ExecutionContext, source: string, steps: string): Prom
 sources: [{ ${source} }]
 stages: [{ name: s, type: aggregate, run: s.py }]
 sink: { file: out.txt, format: value }
+maxDeadLetters: ${maxDeadLetters}
 `,
   );
   const job = { title: 'splits', dir, oracle: [], sources: [], destination: join(dir, 'out.txt') };
@@ -41,7 +42,7 @@ def place(r):
     if (r['file'], r['line']) == (7, 33):
         raise ValueError('bad record')
     return {'file': r['file'], 'line': r['line']}`;
-  const run = await prepare(t, 'file: in', steps);
+  const run = await prepare(t, 'file: in', steps, 1);
   const expected: { at: number; file: number; line: number }[] = [];
   for (let file = 0; file < FILES; file++) {
     // later names begin earlier, and no two records have the same time

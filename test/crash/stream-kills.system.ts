@@ -55,7 +55,8 @@ function streamOf(t: ExecutionContext, { command, env }: Program, source = scrip
   const halves = text.indexOf(`${RECORDS / 2} `);
   writeFileSync(join(cwd, 'first.txt'), text.slice(0, halves));
   writeFileSync(join(cwd, 'second.txt'), text.slice(halves));
-  const started = [...command, 'run', 'stream.py'];
+  // One line is bad, and some tests make a second one fail.
+  const started = [...command, 'run', 'stream.py', '--max-dead-letters=2'];
   return {
     run: (failpoint = '', sources = ['in.txt']) =>
       startProcess(t, [...started, ...sources, '--to', 'out.txt', '--quiet'], {

@@ -114,7 +114,7 @@ for (const exactlyOnce of [true, false]) {
         { name: 'fragile', type: 'filter', run: operator('dies_of.py'), args: ['bad'] },
       ];
       const sink = { file: 'out.txt', format: 'value' };
-      const said = await place.done(
+      const said = await place.doneWithLetters(
         t,
         place.job({ sources: ['in.txt'], stages, sink, exactlyOnce }),
       );

@@ -50,7 +50,7 @@ for (const exactlyOnce of [true, false]) {
   const mode = exactlyOnce ? 'exactly once' : 'at least once';
   test.serial(`the numbers of stages and summary add up (${mode})`, async (t) => {
     const place = new Place(t);
-    const said = await place.done(t, job(place, { exactlyOnce }));
+    const said = await place.doneWithLetters(t, job(place, { exactlyOnce }));
     const [view] = await place.list<JobView[]>('jobs');
     addsUp(t, view);
     t.is(fact(said, 'records in'), LINES);
@@ -82,7 +82,8 @@ test.serial('counts go on over Ctrl-C and the same command', async (t) => {
   const before = fact(first.stderr, 'records out');
   t.is(before, place.lines().length);
   t.true(before >= 100 && before < LINES);
-  const said = await place.doneSoon(t, words);
+  const { code, stderr: said } = await place.soon(place.start(words));
+  t.is(code, 4, said);
   t.is(fact(said, 'records in'), LINES);
   t.is(fact(said, 'records out'), place.lines().length);
   t.is(fact(said, 'filtered out') + fact(said, 'records out') + DEAD, LINES);
@@ -94,14 +95,14 @@ test.serial('off a terminal progress is a line at a time, and --quiet leaves it 
   const place = new Place(t);
   const words = job(place);
   const loud = await rainstorm(t, words, { cwd: place.dir });
-  t.is(loud.code, 0, loud.stderr);
+  t.is(loud.code, 4, loud.stderr);
   t.regex(
     loud.stderr,
     /^sums: \w+, \d+%, [\d,]+ records?.* \| pick [\d,]+ in, [\d,]+ out.* \| fragile .* elapsed.*$/m,
   );
   for (const control of ['\u001b', '\r']) t.false(loud.stderr.includes(control));
   t.is(loud.stdout, '');
-  const quiet = await place.done(t, [...words, '--overwrite', '--quiet']);
+  const quiet = await place.doneWithLetters(t, [...words, '--overwrite', '--quiet']);
   t.notRegex(quiet, /^sums: /m);
   t.regex(quiet, /^job sums \(\w{8}\) starts\nsums finished; .*\n {2}records in /);
 });

@@ -137,9 +137,9 @@ testUnless(whyNoBrowser(), 'the page of a run says how it has ended', async (t) 
   const { program, strange } = await openPage(t, page, args, { cwd, ...built });
   await sees(page, 'Yes, on one disk');
   await sees(page, '9,997 results');
-  t.is((await command(cwd, ['stop', 'sensors'])).code, 0);
+  t.is((await command(cwd, ['stop', 'sensors'])).code, 4);
   await sees(page, /the run has ended$/);
-  t.is((await program.ended).code, 0);
+  t.is((await program.ended).code, 4);
   await sees(page, '9,997 out');
   t.deepEqual(await accessProblems(page), []);
   t.deepEqual(strange, []);

@@ -111,6 +111,7 @@ class Comparison:
             return
         began = time.monotonic()
         words = [*words, *(['--to', 'out'] if outputs == ('out',) else [])]
+        words += [f'--max-dead-letters={failed}'] if failed else []
         self.jobs += 1
         engine = [self.rainstorm, 'run', str(script), *words, '--quiet', '--name', f'job-{self.jobs}']
         ended = subprocess.run(engine, capture_output=True, text=True, errors='replace')

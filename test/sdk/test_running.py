@@ -58,7 +58,7 @@ class Running(unittest.TestCase):
                                '@lines.transform\ndef parts(line): yield from (line, "1")\n'
                                '@lines.transform\ndef number(part):\n    print("call"); return str(int(part))\n'
                                'lines.run()\n')
-        ended = self.run_file('parts.py', given='1\n2\nx\n4\n' * 100)
+        ended = self.run_file('parts.py', given='1\n2\nx\n4\n' * 100, code=4)
         self.assertEqual(ended.stdout, '1\n1\n2\n1\n4\n1\n' * 100)
         self.assertEqual(ended.stderr.count('call\n'), 800)
 
@@ -94,7 +94,7 @@ class Running(unittest.TestCase):
 
     def test_a_record_that_fails_is_told_once_and_the_rest_goes_on(self):
         self.write('bad.csv', ORDERS + 'DE,paid,much\nDE,paid,more\nDE,paid,1\n')
-        ended = self.run_file('revenue.py', 'bad.csv')
+        ended = self.run_file('revenue.py', 'bad.csv', code=4)
         self.assertEqual(json.loads(ended.stdout), {'country': 'DE', 'revenue': 5.5})
         said = [line for line in ended.stderr.splitlines() if not line.startswith('looking')]
         self.assertEqual(said, [
@@ -102,7 +102,29 @@ class Running(unittest.TestCase):
             '  revenue.py, line 11, in revenue: return total + float(order.price)',
             '  record: {"country": "DE", "status": "paid", "price": "much"}',
             '2 of 6 records failed: 2 x ValueError (revenue.py, line 11)',
-            'the end'])
+            'the results lack 2 failed records; see the errors above; '
+            'to tolerate failed records, pass max_dead_letters=2 or --max-dead-letters 2'])
+
+    def test_a_stated_number_of_failed_records_is_tolerated(self):
+        self.write('bad.csv', ORDERS + 'DE,paid,much\nDE,paid,more\n')
+        self.assertIn('the end', self.run_file('revenue.py', 'bad.csv', '--max-dead-letters', '2').stderr)
+        self.write('ints.py', 'import rainstorm\nrainstorm.lines().transform(lambda n: int(n)).run(max_dead_letters=1)\n')
+        self.assertEqual(self.run_file('ints.py', given='1\nx\n').stdout, '1\n')
+        self.run_file('ints.py', '--max-dead-letters=0', given='1\nx\n', code=4)
+
+    def test_collect_and_to_csv_raise_after_they_have_made_the_other_results(self):
+        self.write('in.txt', '1\nx\n')
+        self.write('caught.py', """import rainstorm
+rows = rainstorm.lines('in.txt').transform(lambda line: {'n': int(line)})
+for call in (rows.collect, lambda: rows.to_csv('out.csv')):
+    try:
+        call()
+    except rainstorm.FailedRecordsError as error:
+        print(error.count, error.results)
+print(rows.collect(max_dead_letters=1))
+""")
+        self.assertEqual(self.run_file('caught.py').stdout, "1 [{'n': 1}]\n1 None\n[{'n': 1}]\n")
+        self.assertEqual((self.path / 'out.csv').read_text(), 'n\n1\n')
 
     def test_a_run_in_which_nothing_got_through_has_failed(self):
         self.write('bad.csv', 'country,status,price\nDE,paid,much\n')
@@ -115,7 +137,8 @@ class Running(unittest.TestCase):
         said = self.run_file('revenue.py', given='country;status;price\nDE;paid;a,5\n', code=1).stderr
         self.assertIn("ValueError: could not convert string to float: 'a,5'\n", said)
         self.write('late.csv', 'country;status;price\n' + 'DE;paid;1\n' * 20_000 + 'DE;paid;1.680,86\n')
-        self.assertIn("'1.680,86' (csv(decimal=',') reads it as '1680.86')\n", self.run_file('revenue.py', 'late.csv').stderr)
+        said = self.run_file('revenue.py', 'late.csv', code=4).stderr
+        self.assertIn("'1.680,86' (csv(decimal=',') reads it as '1680.86')\n", said)
 
     def test_a_field_is_named_as_the_record_has_it(self):
         text = ('import rainstorm\nrows = rainstorm.csv()\n@rows.transform\ndef more(row): return {**row, "n": 1}\n'

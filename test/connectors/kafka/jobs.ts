@@ -25,8 +25,10 @@ export async function readAll(
   place: Place,
   name: string,
   source: Entry,
+  exitCode = 0,
 ): Promise<string[]> {
-  await place.done(t, copyJob(place, name, source));
+  const { code, stderr } = await place.run(copyJob(place, name, source));
+  t.is(code, exitCode, stderr);
   return place.lines(`${name}.txt`);
 }
 

@@ -65,7 +65,7 @@ events = rainstorm.jsonl('${url('spent')}')
 events.transform(lambda event: int(event['amount']))
 events.run()`,
     );
-    await place.done(t, ['run', 'job.py']);
+    await place.doneWithLetters(t, ['run', 'job.py']);
     t.deepEqual(await offsets(place, 'job', 3), ['spent/0@2', 'spent/1@1', 'spent/1@3']);
   },
 );

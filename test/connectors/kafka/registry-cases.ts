@@ -53,7 +53,7 @@ kafkaTest(
       { value: bytes(NOTE.valueHex), headers: [['__value_schema_id', bytes(NOTE.headerHex)]] },
     ]);
     const source = { url: url('trips'), registry };
-    t.deepEqual(await readAll(t, place, 'trips', source), [TRIP_JSON, '{"text":"hi"}']);
+    t.deepEqual(await readAll(t, place, 'trips', source, 4), [TRIP_JSON, '{"text":"hi"}']);
     t.deepEqual(
       (await lettersOf(place, 'trips')).map(({ reason }) => reason),
       [

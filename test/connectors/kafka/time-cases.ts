@@ -28,7 +28,7 @@ kafkaTest('timeField adds the timestamp to each JSON object', async (t, { client
     values.map((value) => ({ value, time: at(0) + 7 })),
   );
   const sent = '"sent":"2026-03-01T10:00:00.007+00:00"';
-  t.deepEqual(await readAll(t, place, 'dated', { url: url('dated'), timeField: 'sent' }), [
+  t.deepEqual(await readAll(t, place, 'dated', { url: url('dated'), timeField: 'sent' }, 4), [
     `{"n": {"sent": 1},${sent}}`,
     `{ ${sent}}`,
   ]);

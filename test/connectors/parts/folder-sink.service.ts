@@ -53,7 +53,7 @@ test('a result without a possible partition is a dead letter', async (t) => {
   const good = '{"k":"a","n":9007199254740993,"x":{"k": 1}}\n{ "x":2, "\\u006b":"a" ,"n":true}\n';
   const bad = jsonLines([{ k: 'x'.repeat(254), n: 1 }, { k: [1], n: 1 }, { k: '\ud800' }, [1]]);
   place.write('in.jsonl', `${bad}${good}{"x":3}\n`);
-  const said = await place.done(t, archiving(place, { partitionBy: ['k', 'n'] }));
+  const said = await place.doneWithLetters(t, archiving(place, { partitionBy: ['k', 'n'] }));
   t.deepEqual(contents(place), [
     'k=__HIVE_DEFAULT_PARTITION__/n=__HIVE_DEFAULT_PARTITION__ {"x":3}',
     'k=a/n=9007199254740993 {"x":{"k": 1}}',
@@ -204,7 +204,7 @@ testUnless(toolsMissing, 'a late field shows in a partitioned folder', async (t)
   place.write('in.jsonl', '{"id":1,"k":"a","x":1}\n');
   await place.done(t, archiving(place, sink));
   place.write('in.jsonl', '{"id":2,"k":"b","x":1.5,"late":true}\n{"id":3,"k":"c","x":"text"}\n');
-  t.regex(await place.done(t, archiving(place, sink)), /earlier files in archive\/ lack/);
+  t.regex(await place.doneWithLetters(t, archiving(place, sink)), /earlier files in archive\/ lack/);
   const expected = [
     { id: 1, k: 'a', x: 1, late: null },
     { id: 2, k: 'b', x: 1.5, late: true },

@@ -47,7 +47,7 @@ test.before(async () => {
 test.after.always(() => server.remove());
 
 /** Runs the Python statements for both sizes. In them, `url(name)` names the table of that size. */
-async function runBoth(t: ExecutionContext, statements: string): Promise<Place[]> {
+async function runBoth(t: ExecutionContext, statements: string, exitCode = 0): Promise<Place[]> {
   const places = [];
   for (const size of SIZES) {
     const place = new Place(t);
@@ -56,7 +56,8 @@ async function runBoth(t: ExecutionContext, statements: string): Promise<Place[]
       'job.py',
       `import rainstorm\ndef url(name): return f'${url}'\n${statements}\nrainstorm.run()`,
     );
-    await place.done(t, ['run', 'job.py']);
+    const { code, stderr } = await place.run(['run', 'job.py']);
+    t.is(code, exitCode, stderr);
     const files = readdirSync(place.dir, { recursive: true, withFileTypes: true }).filter((entry) =>
       entry.isFile(),
     );
@@ -125,6 +126,7 @@ testUnless(
     const places = await runBoth(
       t,
       `rainstorm.sql("${query}", t=rainstorm.jsonl(url('plain'))).to(url('checked'))`,
+      4,
     );
     const letters = [];
     for (const place of places) {

@@ -36,7 +36,7 @@ testUnless(s3Missing, 'several readers fetch their own parts of the listed objec
   await s3.start();
   await s3.put({ 'shared/a.csv': longRows(0), 'shared/b.csv': longRows(100) });
   place.write('alone.py', NUMBERING);
-  await place.done(t, ['run', 'alone.py', s3.url('shared/'), '--to', 'out.txt']);
+  await place.doneWithLetters(t, ['run', 'alone.py', s3.url('shared/'), '--to', 'out.txt']);
   const expected = place.lines().map((line) => JSON.parse(line));
   const placesIn = (letters: string): string[] => letters.match(/record \d+ of \S+/g) ?? [];
   const letters = placesIn((await place.run(['dlq', 'ls', 'alone'])).stdout);
@@ -56,7 +56,7 @@ testUnless(s3Missing, 'several readers fetch their own parts of the listed objec
   await node.start();
   const run = (name: string): Promise<string> => {
     node.write(`${name}.py`, NUMBERING);
-    return node.ask(`run --tasks 2 ${name}.py ${s3.url('shared/')} -o ${name}.jsonl`);
+    return node.ask(`run --tasks 2 ${name}.py ${s3.url('shared/')} -o ${name}.jsonl`, 4);
   };
   await run('several');
   const byId = (a: { id: number }, b: { id: number }): number => a.id - b.id;

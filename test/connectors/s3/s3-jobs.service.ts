@@ -52,7 +52,7 @@ s3Test('an S3 pattern reads plain, compressed and Parquet objects in order', asy
     { ContentEncoding: 'gzip' },
   );
   const run = script(place, 'csv()', '[int(row.id), row.city]');
-  await place.done(t, [...run, s3.url('mixed/day-*/*'), '--to', 'out.txt']);
+  await place.doneWithLetters(t, [...run, s3.url('mixed/day-*/*'), '--to', 'out.txt']);
   t.deepEqual(
     place.lines().map((line) => line.replaceAll(' ', '')),
     [
@@ -126,7 +126,7 @@ s3Test(
       '{"n":9007199254740993,"price":"1.5"}\n{"n":0.5}\n{"price":1.255}\n{"n":2,"late":"x"}\n',
     );
     const to = s3.url('typed.parquet', 'roll.size=40');
-    await place.done(t, [
+    await place.doneWithLetters(t, [
       ...script(place, 'jsonl()', 'row'),
       'in.jsonl',
       '--to',

@@ -155,7 +155,7 @@ class RandomJob {
       };
       await until(hasRead, { what: `${this.#plan.records} records of the sources` });
       await command(this.#place.dir, ['stop', 'job'], { env: this.#env });
-      await this.#ended(this.#plan.onlyFails ? [0, 1] : [0]);
+      await this.#ended(this.#plan.onlyFails);
     },
   };
 
@@ -170,7 +170,7 @@ class RandomJob {
     const { records, actions, onlyFails } = this.#plan;
     if (records === null) {
       const { code, stderr } = await command(this.#place.dir, this.#words(), { env: this.#env });
-      this.#t.true(code === 0 || /nothing got through/.test(stderr), stderr);
+      this.#t.true(/nothing got through/.test(stderr) || code === (await this.#dueCode()), stderr);
     }
     for (const action of actions) {
       if (records !== null) await this.#running();
@@ -208,15 +208,15 @@ class RandomJob {
     return this.#engine;
   }
 
-  async #ended(codes = [0]): Promise<void> {
+  async #ended(mayFail = false): Promise<void> {
     const { code, stderr } = await (await this.#running()).ended;
-    this.#t.true(code !== null && codes.includes(code), stderr);
+    this.#t.true((mayFail && code === 1) || code === (await this.#dueCode()), stderr);
     this.#engine = null;
   }
 
   async #done(...words: string[]): Promise<string> {
     const { code, stdout, stderr } = await command(this.#place.dir, words, { env: this.#env });
-    if (code !== 0)
+    if (code !== 0 && code !== (await this.#dueCode()))
       throw new Error(`${words.join(' ')}: ${stdout}${stderr}${this.#engine?.stderr()}`);
     return stdout + oneLine(stderr);
   }
@@ -234,6 +234,10 @@ class RandomJob {
     const tasks: TaskRow[] = await this.#place.list('tasks', 'job');
     const sources = tasks.filter(({ stage }) => stage === 0);
     return sources.map(({ counts }, i) => (this.#saved[i] ?? 0) + (counts.in ?? 0));
+  }
+
+  async #dueCode(): Promise<number> {
+    return (await this.#letters()).some(({ retried }) => !retried) ? 4 : 0;
   }
 
   #letters(): Promise<Letter[]> {

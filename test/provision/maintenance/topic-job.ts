@@ -127,10 +127,11 @@ export class TopicJob {
   async finish() {
     const hosts = this.#hosts;
     await this.check();
+    await this.#untilRejected();
+    await hosts.ask('dlq', 'dismiss', NAME);
     await hosts.ask('stop', NAME);
     const expected = this.#minutes.flat();
     assert.deepEqual((await this.#windows()).sort(), expected.toSorted());
-    await this.#untilRejected();
     return `${expected.length} windows of ${this.#clicks} clicks`;
   }
 

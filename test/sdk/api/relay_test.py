@@ -55,7 +55,7 @@ class Relayed(unittest.TestCase):
         orders, seen = rainstorm.jsonl('sqlite:shop.db/orders'), []
         orders.transform(lambda order: seen.append(order['zip']) or {'DE': 1}[order['country']])
         with redirect_stderr(StringIO()) as errors:
-            self.assertEqual((orders.collect(), seen), ([1, 1], ['10115', '75001', '80331']))
+            self.assertEqual((orders.collect(max_dead_letters=1), seen), ([1, 1], ['10115', '75001', '80331']))
         self.assertRegex(errors.getvalue(), r"(?s)^orders, record 2: KeyError: 'FR'.*\n1 of 3 records failed")
 
     def test_a_query_starts_over_with_wider_types(self):

@@ -32,8 +32,11 @@ class Submit(unittest.TestCase):
     def test_results_larger_than_a_pipe_and_dead_letters(self):
         Path('trips.jsonl').write_text('{"fare": 1}\n' * 5000 + '{}\n')
         job = rainstorm.submit('fares.py', Path('trips.jsonl'))
-        with self.assertWarnsRegex(UserWarning, f'1 of the records failed.*dlq ls {job.id}'):
-            status = job.wait()
+        with self.assertRaisesRegex(rainstorm.JobError, 'lack 1 failed record.*dlq ls fares') as raised:
+            job.results()
+        self.assertEqual((raised.exception.exit_code, job.status().dead_letters), (4, 1))
+        job = rainstorm.submit('fares.py', Path('trips.jsonl'), max_dead_letters=1)
+        status = job.wait()
         self.assertEqual((status.state, status.records_in, status.dead_letters), ('finished', 5001, 1))
         self.assertEqual([one.fare for one in job.results()], [2] * 5000)
 

@@ -27,6 +27,7 @@ EXEMPT = {
     **{f'{step}({option})': CLOCKS for step in ('timed', 'aggregate') for option in ('ahead', 'skip_idle')},
     **dict.fromkeys(('changes', 'jsonl(envelope)', 'Message', 'to(apply)'), SERVER),
     **dict.fromkeys(('Stream.run', 'Stream.test', 'Stream.collect'), 'another way to start the same graph'),
+    'run(max_dead_letters)': 'decides only the exit code (test_running.py)',
     'agg.median': 'has the state of agg.collect, and its own random inputs (test_aggregations.py)',
     **dict.fromkeys(('timed(history)', 'timed(key)'), 'has its own random inputs (test_query_history.py)'),
     'sql': 'has its own random queries, with DuckDB as their model (test_sql_property.py)',

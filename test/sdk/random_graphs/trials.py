@@ -146,11 +146,15 @@ def plain(job, chance):
         stack.enter_context(mock.patch.object(running, 'declared', []))
         stack.enter_context(mock.patch('sys.argv', ['job.py']))
         stack.enter_context(mock.patch('rainstorm.hosts.standalone.take_stdout', io.BytesIO))
+        code = 0
         try:
             exec(job.script, {'__name__': '__main__', '__file__': os.path.abspath('job.py')})
         except SystemExit as error:
-            if error.code != 1 or any(job.expected.values()):  # a job fails if it has only failures
-                yield f'the script exited with {error.code}'
+            code = error.code
+        if code == 1 and not any(job.expected.values()):  # a job fails if it has only failures
+            return
+        if code != (4 if job.failures else 0):
+            yield f'the script exited with {code}'
             return
         yield from job.differences(job.sinks_in(folder), False)
 

@@ -54,7 +54,7 @@ def on_spark(code, files, segment_lines=20, seed=1):
     return ran
 
 
-def on_engine(code, files):
+def on_engine(code, files, exit_code=0):
     """The results of each sink whose name starts with `out`."""
     with tempfile.TemporaryDirectory() as folder:
         for name, data in {**files, 'job.py': f'{IMPORTS}{code}\nrainstorm.run()\n'.encode()}.items():
@@ -62,7 +62,7 @@ def on_engine(code, files):
             Path(folder, name).write_bytes(data)
         command = [*PROGRAM, 'run', 'job.py', '--data', 'data']
         ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, stdin=subprocess.DEVNULL)
-        assert ended.returncode == 0, ended.stderr
+        assert ended.returncode == exit_code, ended.stderr
         return {path.name: list(map(json.loads, path.read_bytes().splitlines())) for path in Path(folder).glob('out*')}
 
 
@@ -99,9 +99,9 @@ def random_jobs(rng):
 
 
 class AgainstTheEngine(unittest.TestCase):
-    def compare(self, jobs, files):
+    def compare(self, jobs, files, exit_code=0):
         """The engine runs all jobs as one. Results are compared as text, so that 1 is not 1.0."""
-        expected = on_engine('\n'.join(jobs), files)
+        expected = on_engine('\n'.join(jobs), files, exit_code)
         for code in jobs:
             with self.subTest(code):
                 for name, rows in on_spark(code, files).sinks.items():
@@ -159,7 +159,7 @@ class AgainstTheEngine(unittest.TestCase):
             "SELECT list(n) FROM timed(source('times', types := {n: 'INT'}), 'ts')",
         ]
         jobs = [step(query, f'out{number}') for number, query in enumerate(queries)]
-        self.compare([*jobs, STEPS], files)
+        self.compare([*jobs, STEPS], files, exit_code=4)
 
 
 class Sharing(unittest.TestCase):
