@@ -70,6 +70,8 @@ interface Side<Options, Spec, Checked> {
    * repeated batch depends on them. An edit of any other is refused. `a.b` is a member of an option.
    */
   readonly editableOptions?: readonly string[];
+  /** Those of them in which tables that share a connection may differ. */
+  readonly tableOptions?: readonly string[];
   /**
    * The guarantee that `rainstorm plan` prints, such as `exactly-once for read_committed
    * consumers`. It is called first and does no I/O, so it also refuses a bad URL or combination of

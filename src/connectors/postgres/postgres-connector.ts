@@ -72,6 +72,7 @@ const handover: Handover<PostgresSourceOptions, FoundTable> = {
 const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   options: sourceOptions,
   editableOptions: [...EDITABLE_OPTIONS, ...OMISSION_OPTIONS],
+  tableOptions: OMISSION_OPTIONS,
   target: tableTarget,
   canReread: true,
   table: sourceTable,

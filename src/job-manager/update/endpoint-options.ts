@@ -81,8 +81,11 @@ function unequalOptions(
   role: Role,
   groups: ReadonlyMap<unknown, readonly Endpoint[]>,
 ): string | null {
+  const accessOf = (table: Endpoint) => {
+    const own = connectorOf(table)?.[role]?.tableOptions;
+    return [addressOf(table), splitOptions({ ...optionsOf(role, table).editable }, own).others];
+  };
   for (const [first, ...others] of groups.values()) {
-    const accessOf = (table: Endpoint) => [addressOf(table), optionsOf(role, table).editable];
     const other = others.find((table) => differingSetting(accessOf(first), accessOf(table)));
     if (other !== undefined)
       return `${first.file} and ${other.file} share a connection, and would get different options for it`;

@@ -318,6 +318,27 @@ rainstorm.changes(url('boxes', '&generated=skip'), follow=True).to(url('boxes_ne
   t.deepEqual([await rowsOf('boxes_own'), await rowsOf('boxes_new')], [['4|8'], ['4']]);
 });
 
+testUnless(
+  postgresMissing,
+  'one of the tables of a slot may start to skip deletions',
+  async (t) => {
+    await server.sql(`CREATE TABLE notes (id int PRIMARY KEY); CREATE TABLE mails (LIKE notes INCLUDING ALL);
+    CREATE TABLE mails_sent (LIKE mails); INSERT INTO mails VALUES (1)`);
+    const job = new MirrorJob(t, server, 'notes');
+    const start = (options: string) =>
+      job.start(`changes.to('notes.jsonl', apply=True)
+rainstorm.jsonl(url('mails', '${options}'), follow=True).to(url('mails_sent'))`);
+    const failing = start('');
+    await untilHolds(failing, 'EXISTS (TABLE mails_sent)');
+    await server.sql('DELETE FROM mails; INSERT INTO mails VALUES (2)');
+    t.regex((await failing.ended).stderr, /rows have been deleted/);
+    const resumed = start('&deletes=skip');
+    await untilHolds(resumed, 'EXISTS (SELECT FROM mails_sent WHERE id = 2)');
+    await job.stop(resumed);
+    t.deepEqual(await rowsOf('mails_sent'), ['1', '2']);
+  },
+);
+
 testUnless(postgresMissing, 'a filter deletes the row whose update it drops', async (t) => {
   await server.sql(`CREATE TABLE tasks (id int PRIMARY KEY, status text); CREATE TABLE tasks_open (LIKE tasks INCLUDING ALL);
     CREATE TABLE chores (LIKE tasks); ALTER TABLE chores REPLICA IDENTITY FULL; CREATE TABLE chores_open (LIKE chores);
