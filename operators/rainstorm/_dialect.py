@@ -8,8 +8,8 @@ import re
 from itertools import islice
 
 from ._encoding import Unreadable
-from .formats.header import (data_value_in, has_name_above_numbers, has_recurring_word, is_header, is_numeric, title_rows,
-                             usual_width, without_repeats)
+from .formats.header import (has_name_above_numbers, has_recurring_word, is_header, is_numeric, record_value_in,
+                             title_rows, usual_width, without_repeats)
 from ._rows import unique_names
 from .formats.csv_text import BEFORE_QUOTES, SAMPLE_ROWS, lines_of, reader_of, rows_in
 
@@ -148,12 +148,13 @@ def has_needed(dialect: Dialect, names: Sequence[str]) -> bool:
 
 def is_certain(dialect: Dialect, header: Sequence[str], names: Sequence[str], rest: Sequence[Sequence[str]]) -> bool:
     """Whether the header cannot be a record, so that rows which repeat it are not records either."""
-    return bool(dialect.header) or has_needed(dialect, names) or has_name_above_numbers(header, without_repeats(header, rest))
+    is_queried = any(name.lower() in dialect.queried and not is_numeric(name) for name in names)
+    return bool(dialect.header) or is_queried or has_needed(dialect, names) or has_name_above_numbers(header, without_repeats(header, rest))
 
 
-def header_notes(dialect: Dialect, header: Sequence[str] | None, names: Sequence[str],
+def header_notes(source: str, dialect: Dialect, header: Sequence[str] | None, names: Sequence[str],
                  rest: Sequence[Sequence[str]]) -> Iterator[str]:
-    """What was decided about the header, unless it is declared or obvious, and how to override it."""
+    """What was decided about the header, unless it is declared or obvious, and how to override it. Raises Unreadable."""
     if dialect.header is not None:
         return
     line = ', '.join(rest[0] if header is None else header)[:SHOWN]
@@ -161,11 +162,11 @@ def header_notes(dialect: Dialect, header: Sequence[str] | None, names: Sequence
         yield (f"no header: the first row ({line}) looks like the rows below it, so the columns are named "
                f"{', '.join(names)[:SHOWN]}; csv(header=True) or csv(header=[...]) overrides this")
     elif not is_certain(dialect, header, names, rest):
-        value = data_value_in(header, rest)
+        value = record_value_in(header, rest)
         if value is not None:
-            yield (f'the first row ({line}) is read as the header, although {value[:SHOWN]!r} could be data; '
-                   'csv(header=False) or csv(header=[...]) overrides this')
-        elif {name.lower() for name in dialect.found}.isdisjoint(map(str.lower, names)):
+            raise Unreadable(f'cannot determine whether the first row of {source} is a header, because {value[:SHOWN]!r} '
+                             'could be data; say so with csv(header=True), or read it as a record with csv(header=False)')
+        if {name.lower() for name in dialect.found}.isdisjoint(map(str.lower, names)):
             yield (f"the first row ({line}) is read as the header, although the first file has other column names "
                    f"({', '.join(dialect.found)[:SHOWN]}); csv(header=[...]) overrides this")
 

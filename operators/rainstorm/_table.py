@@ -23,7 +23,7 @@ from .formats.csv_text import BEFORE_QUOTES, regular_lines, lines_of, reader_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
+    from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
     from typing import Any
 
     Rows = list[list[str]]
@@ -69,6 +69,8 @@ class Dialect:
         self.read_columns: Sequence[str] = ('*',)
         self.parsed_columns: Sequence[str] = ()
         self.declared_texts: Sequence[str] = ()
+        self.find_parsed: Callable[[], Collection[str]] = tuple  # the same without `decimal`, which is rarely asked
+        self.queried: Sequence[str] = ()  # the names that a query uses, in lower case
         self.footer = footer
         self.keeps_empty_strings = False  # a query has `allow_quoted_nulls := false`
         self.pads_rows = False  # `null_padding`: a short row gets None instead of failing
@@ -98,6 +100,8 @@ class Dialect:
         dialect.read_columns = self.read_columns
         dialect.parsed_columns = self.parsed_columns
         dialect.declared_texts = self.declared_texts
+        dialect.find_parsed = self.find_parsed
+        dialect.queried = self.queried
         dialect.needed = self.needed
         dialect.pads_rows = self.pads_rows
         dialect.headers = self.headers
@@ -192,9 +196,9 @@ class TableReader:
                 rows = [[] if row in headers else row for row in rows]
                 has_blank = True
         if self.integers != () and self.delimiter[0] == ';' and self.dialect.decimal is None:
-            from .formats.late_thousands import warn_of_thousands
+            from .formats.late_thousands import check_thousands
 
-            self.integers = warn_of_thousands(self.integers, self.names, rows, text, self.decimals)
+            self.integers = check_thousands(self, rows, text)
         converted = [place for place in self.decimals if place not in self.texts]
         if self.delimiter.endswith(BEFORE_QUOTES):
             self.handle_spaces(rows, text, converted)
@@ -337,7 +341,7 @@ class TableReader:
             check_title(self.source, rows[place or 0 :], dialect.found)
         names = names_for(dialect, header, rest)
         notes = [f'the title above the header in line {self.line + spans[place][0]} is skipped'] if place else []
-        notes += header_notes(dialect, header, names, rest)
+        notes += header_notes(self.source, dialect, header, names, rest)
         repeated = header or (dialect.header if isinstance(dialect.header, list) else [])
         if repeated and len(names) > 1 and is_certain(dialect, repeated, names, rest):
             self.header, rest = repeated, [row for row in rest if not is_same_row(row, repeated)]

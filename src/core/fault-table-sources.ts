@@ -107,6 +107,11 @@ export const sourceFaults = {
     exit: 2,
     says: 'cannot determine whether the first line of {source} ({line}) is a record or a header, because it has none of the column names of the first file ({names}); use csv(header=True) if every file has a header, or name the columns with csv(header=[...])',
   },
+  SOURCE_FIRST_ROW_UNCLEAR: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot determine whether the first row of {source} is a header, because {reason}; say so with {header}, or read it as a record with {record}',
+  },
   SOURCE_TITLE_UNCLEAR: {
     domain: 'user',
     exit: 2,

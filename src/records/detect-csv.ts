@@ -24,7 +24,7 @@ import {
   textColumns,
 } from './decimals.ts';
 import { delimiterOf } from './delimiter.ts';
-import { dataValueIn, isNumeric } from './header.ts';
+import { isNumeric, recordValueIn } from './header.ts';
 import { LeadingLines } from './leading-lines.ts';
 import { doubledQuotes, doubledRows, escapesIn, quoteDoubts } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows } from './sample-rows.ts';
@@ -47,10 +47,6 @@ export interface DetectedCsv {
   readonly fields: TableFields;
   /** what was found out, as parts of a sentence */
   readonly found: readonly string[];
-  /** those parts that warn a Python stream about decimals */
-  readonly warnings: readonly string[];
-  /** `found` has a guess that may lose or misread data, so the user should check it. */
-  readonly isDoubtful?: boolean;
   /** the first rows, for `checkTitle` */
   readonly rows: Rows;
   readonly hasHeader: boolean;
@@ -62,6 +58,8 @@ export interface DetectedCsv {
 export interface StreamTable {
   /** columns that it cannot do without */
   readonly columns: readonly string[];
+  /** the names that a query uses, in lower case */
+  readonly queried?: readonly string[];
   /** whether it, or the job file, says how decimals are written */
   readonly saysDecimal: boolean;
   /** whether a query names the table, and leaves its decimals to be detected */
@@ -81,7 +79,8 @@ const TEXT_SHOWN = 40;
  * @param text the beginning of the source, in UTF-8
  * @param isAll whether that is the whole source, and nothing will follow
  * @param stream of the Python file that reads it, if one does
- * @throws SOURCE_COLUMNS_UNKNOWN, SOURCE_HEADERS_DIFFER, SOURCE_QUOTE_OPEN, SOURCE_TOO_MANY_COLUMNS
+ * @throws SOURCE_COLUMNS_UNKNOWN, SOURCE_FIRST_ROW_UNCLEAR, SOURCE_HEADERS_DIFFER, SOURCE_QUOTE_OPEN,
+ * SOURCE_TOO_MANY_COLUMNS
  */
 export function detectCsv(
   source: SourceSpec,
@@ -107,7 +106,7 @@ export function detectCsv(
   const headerRow = columns.hasHeader ? columns.headerRow : names;
   const below = recordsOf(rows, columns.skip);
   const isCertain =
-    typeof source.header !== 'string' || (stream !== null && hasNeeded(names, stream));
+    typeof source.header !== 'string' || (stream !== null && isNamedBy(stream, columns));
   const isNamed = columns.hasHeader || typeof source.header === 'object';
   const skipsHeaders =
     isNamed && names.length > 1 && (isCertain || isAboveNumbers(headerRow, below));
@@ -133,15 +132,15 @@ export function detectCsv(
     hasHeader: columns.hasHeader,
     linesAbove: given + columns.skip - headerLines,
   };
-  if (rows.length === 0) return { ...layout, found: ['the file is empty'], warnings: [], rows: [] };
+  if (rows.length === 0) return { ...layout, found: ['the file is empty'], rows: [] };
   const isUndeclared = stream !== null && !stream.saysDecimal && source.decimal === '.';
   const warnings = isUndeclared ? decimalWarnings(records, names, delimiter) : [];
   const option = stream === null ? jobFileOption : stream.isQuery ? queryOption : pythonOption;
-  const header = aboutHeader(columns, records, { given, isCertain, option });
+  if (!isCertain && columns.hasHeader) checkHeader(source, headerRow, records, option);
   const quotes = source.quote === undefined ? quoteDoubts(sample, delimiter, rows) : [];
   const found = [
     delimiter[0] === '\t' ? 'tab-separated' : `delimiter '${delimiter[0]}'`,
-    ...header.found,
+    ...aboutHeader(columns, { given, isCertain, option }),
     ...(records.length < below.length ? ['repeated header rows are skipped'] : []),
     ...(delimiter.slice(1) === ' ' ? ['spaces before fields are skipped'] : []),
     ...(escapes ? ['quotes are escaped with a backslash'] : []),
@@ -150,8 +149,7 @@ export function detectCsv(
     ...decimals.doubts,
     ...warnings,
   ];
-  const isDoubtful = header.isDoubtful || [...quotes, ...decimals.doubts, ...warnings].length > 0;
-  return { ...layout, found, warnings, isDoubtful, rows: tableRows(columns, below) };
+  return { ...layout, found, rows: tableRows(columns, below) };
 }
 
 /** Spells a setting the way the user would write it. */
@@ -160,27 +158,44 @@ const jobFileOption: Option = (header) => `\`header: ${header}\``;
 const queryOption: Option = (header) => `csv(..., header := ${header})`;
 const pythonOption: Option = (header) => `csv(header=${header ? 'True' : 'False'})`;
 
-/** What was decided about the header and, where it was a close call, how to override it. */
-function aboutHeader(
-  { names, titles, skip, hasHeader, headerRow }: FoundColumns,
+/** @throws SOURCE_FIRST_ROW_UNCLEAR */
+function checkHeader(
+  { file }: SourceSpec,
+  headerRow: readonly string[],
   records: readonly SampleRow[],
+  option: Option,
+): void {
+  if (isAboveNumbers(headerRow, records)) return;
+  const value = recordValueIn(
+    headerRow,
+    records.map(({ fields }) => fields),
+  );
+  if (value === undefined) return;
+  throw fault('SOURCE_FIRST_ROW_UNCLEAR', {
+    source: isPipe(file) ? 'stdin' : file,
+    reason: `'${truncate(value, TEXT_SHOWN)}' could be data`,
+    header: option(true),
+    record: option(false),
+  });
+}
+
+/** What was decided about the header. */
+function aboutHeader(
+  { names, titles, skip, hasHeader }: FoundColumns,
   { given, isCertain, option }: { given: number; isCertain: boolean; option: Option },
-): { found: string[]; isDoubtful: boolean } {
+): string[] {
   const columns = `${names.length === 1 ? '1 column' : `${names.length} columns`} (${listed(names)})`;
-  if (!hasHeader) {
-    const why = `: the first row looks like the rows below it (${option(true)} overrides this)`;
-    return { found: [columns, `no header${isCertain ? '' : why}`], isDoubtful: !isCertain };
-  }
-  const isSure = isCertain || isAboveNumbers(headerRow, records);
-  const below = records.map(({ fields }) => fields);
-  const value = isSure ? undefined : dataValueIn(headerRow, below);
-  const doubt =
-    value === undefined
-      ? ''
-      : `, although '${truncate(value, TEXT_SHOWN)}' could be data (${option(false)} overrides this)`;
+  const why = `: the first row looks like the rows below it (${option(true)} overrides this)`;
+  if (!hasHeader) return [columns, `no header${isCertain ? '' : why}`];
   const title = titles === 0 ? [] : ['the title above it is skipped'];
-  const found = [columns, `header in line ${given + skip}${doubt}`, ...title];
-  return { found, isDoubtful: value !== undefined || titles > 0 };
+  return [columns, `header in line ${given + skip}`, ...title];
+}
+
+/** Whether the job uses a name of the header, which it would not do with a value. */
+function isNamedBy(stream: StreamTable, { names, hasHeader }: FoundColumns): boolean {
+  const isQueried = (name: string): boolean =>
+    stream.queried?.includes(name.toLowerCase()) === true && !isNumeric(name);
+  return hasNeeded(names, stream) || (hasHeader && names.some(isQueried));
 }
 
 /** Whether quotes inside quotes have a backslash in front; undefined where none has. */

@@ -66,6 +66,13 @@ export function dataValueIn(first: Row, below: readonly Row[]): string | undefin
   });
 }
 
+/** A word that recurs in its column, if nothing counts for a header. The row may then be a record. */
+export function recordValueIn(first: Row, below: readonly Row[]): string | undefined {
+  const columns = first.map((_, place) => columnOf(below.slice(0, ROWS_COMPARED), place));
+  if (first.some((value, place) => vote(value, columns[place]) === 'header')) return undefined;
+  return first.find((value, place) => kindOf(value) === 'word' && columns[place].includes(value));
+}
+
 /** Whether a word of the row recurs in its column, and none stands above nothing but numbers. */
 export function hasRecurringWord(first: Row, below: readonly Row[]): boolean {
   const rows = below.slice(0, ROWS_COMPARED);

@@ -78,16 +78,14 @@ test.serial('/dev/stdin reads a pipe, and --silent still reports dead letters', 
   t.notRegex(ran.stderr, /records in|starts/);
 });
 
-test.serial('--silent reports a doubtful guess about a file, and no other', async (t) => {
+test.serial('a first row that may be a record is refused, unless the query names it', async (t) => {
   const place = new Place(t);
-  place.write('plain.csv', 'a,b\n1,2\n');
-  place.write('names.tsv', 'name\nLee, Ann\nRoe, Bo\n');
-  place.write('amounts.csv', 'k;v\nDE;1.234\nDE;2.500\n');
-  const query = "SELECT count(*) FROM 'plain.csv', 'names.tsv', 'amounts.csv'";
-  const stderr = await place.done(t, ['sql', query, '--silent']);
-  t.regex(stderr, /^warning: names\.tsv .*the title above it is skipped/m);
-  t.regex(stderr, /^warning: amounts\.csv .*numbers in v are not converted/m);
-  t.notRegex(stderr, /plain\.csv/);
+  place.write('in.csv', 'word,kind\nnice,kind\ncat,noun\n');
+  const refused = await place.run(['sql', "SELECT count(*) FROM 'in.csv'"]);
+  t.is(refused.code, 2);
+  t.regex(refused.stderr, /'kind' could be data.*header := true/s);
+  const named = await place.run(['sql', "SELECT count(kind) AS n FROM csv('in.csv')"]);
+  t.is(named.stdout, '{"n":2}\n', named.stderr);
 });
 
 test.serial('stdin is refused under two names', async (t) => {

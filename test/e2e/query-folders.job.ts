@@ -40,8 +40,7 @@ test.serial('a partition with fractions is a number, unless that loses a digit',
   place.write('fees/rate=10/month=11/version=1.9/a.csv', 'n\n2\n');
   const query = "SELECT max(rate) AS rate, min(month) AS month, min(version) AS v FROM 'fees'";
   const { stdout, stderr } = await place.run(['sql', query]);
-  t.is(stdout, '{"rate":10.0,"month":"06","v":"1.10"}\n');
-  t.regex(stderr, /warning: version of fees is text, because of values such as "1\.10"/);
+  t.is(stdout, '{"rate":10.0,"month":"06","v":"1.10"}\n', stderr);
 });
 
 test.serial('a query can name a field that only late rows have', async (t) => {

@@ -15,9 +15,8 @@ const WHOLE = `amount,code,note\n${`10,9,${PADDING}\n`.repeat(300)}`;
 test.serial('a bounded query reads stdin again with wider types', async (t) => {
   const rest = `10,10,${PADDING}\n`.repeat(8000);
   const query = "SELECT count(*) AS n, sum(amount) AS total, min(code) AS code FROM '-'";
-  const { stdout, stderr } = await new Place(t).run(['sql', query], `${WHOLE}0.5,a,\n${rest}`);
+  const { stdout, stderr } = await new Place(t).run(['sql', query], `${WHOLE}0.5,a1,\n${rest}`);
   t.is(stdout, '{"n":8301,"total":83000.5,"code":"10"}\n', stderr);
-  t.regex(stderr, /warning: code of \S+ is text, .* compares it alphabetically/);
 });
 
 test.serial('a query may name a field that comes late on stdin', async (t) => {

@@ -23,14 +23,17 @@ rows.run()`,
   t.deepEqual(stdout.trim().split('\n').sort(), rows, stderr);
 });
 
-test.serial('a query converts the text that it casts, and warns of doubtful values', async (t) => {
+test.serial('a query converts the text that it casts, and refuses a doubtful value', async (t) => {
   const place = new Place(t);
   const late = `${ADDRESS};1.234;\nTotal;1.234;${ADDRESS}\n`;
   place.write('in.csv', `host;load;peer\n${'web;off;\n'.repeat(2100)}${late}`);
-  const query = `SELECT host, try_cast(load AS INT) AS n, peer FROM csv('in.csv', decimal := ',', footer := 0) WHERE n > 0`;
-  const { stdout, stderr } = await place.run(['sql', query, '--format', 'csv']);
-  t.is(stdout, `host,n,peer\n${ADDRESS},1234,\nTotal,1234,192168178101\n`, stderr);
-  t.regex(oneLine(stderr), /'192.168.178.101' in peer is converted.*decimal=\[/);
+  const select = 'SELECT host, try_cast(load AS INT) AS n';
+  const rest = "FROM csv('in.csv', decimal := ',', footer := 0) WHERE n > 0";
+  const { stdout, stderr } = await place.run(['sql', `${select} ${rest}`, '--format', 'csv']);
+  t.is(stdout, `host,n\n${ADDRESS},1234\nTotal,1234\n`, stderr);
+  const refused = await place.run(['sql', `${select}, peer ${rest}`]);
+  t.is(refused.code, 1);
+  t.regex(oneLine(refused.stderr), /'192.168.178.101' in column 'peer'.*`decimal` to a list/);
 });
 
 test.serial('declared text keeps every character in each file, unless it is cast', async (t) => {
@@ -74,7 +77,6 @@ test.serial('a job file keeps its text, and skips a footer', async (t) => {
   const sink = { file: 'out.txt', format: 'value' };
   const { stderr } = await place.run(place.job({ sources, stages: [same], sink }));
   t.is(place.lines().at(-1), '{"host":"1.200","load":"0.5"}', stderr);
-  t.regex(stderr, /'1.200' in host is not converted/);
 });
 
 test.serial('a row of totals is refused before the files in front of it are read', async (t) => {

@@ -30,15 +30,22 @@ rows.run()
   },
 );
 
-test.serial('ambiguous numbers in a later file of a folder get a warning', async (t) => {
-  const place = new Place(t);
-  place.write('part-1.csv', 'town;people\nA;900\n');
-  place.write('part-2.csv', 'town;people\nB;1.234\n');
-  place.write('all.py', 'import rainstorm\nrainstorm.csv().run()\n');
-  const { code, stderr } = await place.run(['run', 'all.py', 'part-*.csv']);
-  t.is(code, 0);
-  t.regex(oneLine(stderr), /part-2\.csv: numbers in people are not converted.*csv\(decimal=','\)/);
-});
+test.serial(
+  'ambiguous numbers in a later file of a folder fail a job that parses them',
+  async (t) => {
+    const place = new Place(t);
+    place.write('part-1.csv', 'town;people\nA;900\n');
+    place.write('part-2.csv', 'town;people\nB;1.234\n');
+    place.write(
+      'all.py',
+      'import rainstorm\nrows = rainstorm.csv()\nrows.transform(lambda row: float(row.people)).run()\n',
+    );
+    const { code, stdout, stderr } = await place.run(['run', 'all.py', 'part-*.csv']);
+    t.is(code, 1);
+    t.notRegex(stdout, /1\.234/);
+    t.regex(oneLine(stderr), /'1.234' in column 'people'.*csv\(decimal=','\)/);
+  },
+);
 
 /** Sums a folder by city, with the engine and with plain Python. */
 async function sumsOfFolder(

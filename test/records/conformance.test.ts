@@ -45,11 +45,6 @@ const cases: readonly Case[] = [
     ['team|n', 'team|1', 'team|2'],
   ],
   [
-    'a name that recurs once',
-    'name,type\nid,int\nname,text\n',
-    ['name|type', 'id|int', 'name|text'],
-  ],
-  [
     'a name that recurs in subheadings',
     'k,n\nA,1\nB,n\nB,2\nC,n\nC,3\n',
     ['k|n', 'A|1', 'B|n', 'B|2', 'C|n', 'C|3'],
@@ -143,6 +138,7 @@ const cases: readonly Case[] = [
   ['a space before quotes after an empty first field', ', "a,b"\n1,2\n', ['0|a,b', '1|2']],
   ['CR line ends', 'a,b\r1,2\r', ['a|b', '1|2']],
   ['skipped lines that end with CR', 'x\ra,b\r1,"y\nz"\r', ['a|b', '1|y\nz'], { skip: 1 }],
+  ['a first row like a record', 'Ulm,paid\nBonn,open\nUlm,open\n', /'Ulm' could be data/],
   ['a code page', Buffer.from('c\nS\x8bo\nGie\xa7en\n', 'latin1'), /is not UTF-8.*`encoding`/],
   ['UTF-16 without a byte order mark', Buffer.from('id\n1\n', 'utf16le'), /is not UTF-8/],
   ['an empty file', '', []],

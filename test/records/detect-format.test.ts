@@ -38,7 +38,6 @@ const streams: readonly (readonly [string, readonly string[], number, RegExp])[]
     0,
     /no header: the first row looks like the rows below it/,
   ],
-  ['Ulm,paid\nBonn,open\nUlm,open\n', ['Ulm', 'paid'], 1, /although 'Ulm' could be data/],
   ['a,b\n1,2,3\n4,5,6\n', ['a', 'b'], 1, /\(a, b\); header in line 1$/],
   ['land,2024\nDE,7\n', ['land', '2024'], 1, /\(land, 2024\); header in line 1$/],
   [
@@ -90,7 +89,7 @@ test('tables that were put together are one, and their headers no records', asyn
   t.deepEqual(values, ['{"city":"Bonn","people":"1.5"}', '{"city":"Ulm","people":"2"}']);
   t.regex(note ?? '', /repeated header rows are skipped/);
   const texts = 'a,b\nx,y\na,b\n';
-  t.is((await readSource(t, texts)).values.length, 2, 'the last row may be a record');
+  await t.throwsAsync(readSource(t, texts), { code: 'SOURCE_FIRST_ROW_UNCLEAR' });
   t.deepEqual((await readSource(t, texts, 'format: csv, header: true')).values, [
     '{"a":"x","b":"y"}',
   ]);

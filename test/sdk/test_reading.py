@@ -202,7 +202,7 @@ class Tables(unittest.TestCase):
                 (thousands, {}, 'numbers in number are not converted'), (thousands, {'decimal': ['cost']}, 'names cost'),
                 (b'k;v\nDE;1.000\nDE;2.500,50\n', {}, 'decimal commas in v are not converted'),
                 (b'k;v\nDE;1.234\nDE;2.500\n', {}, 'numbers in v are not converted'), (thousands, {'decimal': '.'}, ''),
-                (b'item,weight\nA,1.234\nB,1.5\n', {}, ''), (b'Ulm,paid\nBonn,open\nUlm,open\n', {}, "although 'Ulm' could be data"),
+                (b'item,weight\nA,1.234\nB,1.5\n', {}, ''),
                 (b'Ulm,paid\nUlm,open\n', {'header': ['city', 'status']}, '')):
             with self.subTest(data=data, options=options), mock.patch('sys.stderr', io.StringIO()) as told:
                 read(rainstorm.csv(**options), data)
@@ -221,15 +221,14 @@ class Tables(unittest.TestCase):
     def test_rows_that_repeat_the_header_are_none(self):
         tables = [(b'a,b\n1,x\na,b\n2,"y"\n"a",b\n', [{'a': '1', 'b': 'x'}, {'a': '2', 'b': 'y'}]),
                   (b'a;b\n1,5;x\na;b\n2,5;a\n', [{'a': '1.5', 'b': 'x'}, {'a': '2.5', 'b': 'a'}]),
-                  ('\ufeffa,b\n1,x\n\ufeffa,b\n2,y\n'.encode(), [{'a': '1', 'b': 'x'}, {'a': '2', 'b': 'y'}]),
-                  (b'a,b\nx,y\na,b\n', [{'a': 'x', 'b': 'y'}, {'a': 'a', 'b': 'b'}])]
+                  ('\ufeffa,b\n1,x\n\ufeffa,b\n2,y\n'.encode(), [{'a': '1', 'b': 'x'}, {'a': '2', 'b': 'y'}])]
         for data, expected in tables:
             for size in (5, 65536):
                 self.assertEqual(rows(rainstorm.csv(decimal=','), data, size), expected)
         stream = rainstorm.csv()
         stream.aggregate(key='a')(lambda row, n=0: n + 1)
         form_of(stream)
-        self.assertEqual(rows(stream, tables[-1][0]), [{'a': 'x', 'b': 'y'}])
+        self.assertEqual(rows(stream, b'a,b\nx,y\na,b\n'), [{'a': 'x', 'b': 'y'}])
 
     def test_files_that_were_put_together_are_one_table(self):
         marked = b'\xef\xbb\xbfid,city\n1,Rom\n'

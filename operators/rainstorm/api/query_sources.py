@@ -12,7 +12,6 @@ from .._bytecode import IS_STARTED
 from .._files import Format
 from .._table import Dialect
 from .._traits import scheme_of, traits_of
-from .._warnings import warn
 from ..graph.nodes import GraphError, Source
 from ..graph.refusals import not_parquet
 from .running import declare, is_on_spark
@@ -62,7 +61,7 @@ def declare_source(
     node.is_named = True
     node.is_quoted = True
     node.csv_options = dict(reference.csv or {})
-    node.queried_columns = columns if form.is_detected else ()
+    node.queried_columns = columns if form.dialect is not None else ()
     node.may_be_view = traits.dialect == 'postgres' and follow
     declare(node)
     return node
@@ -122,7 +121,8 @@ def _detected_kind(path: str, usual: str, columns: Sequence[str]) -> tuple[str, 
         return usual, False
     kind = kind_of_text(first, text, is_all, columns) if usual == 'csv' else usual
     if kind == 'doubtful csv':
-        advice = 'csv(..., header := true) confirms that, and lines(...) reads every line as a row'
-        warn(f'header of {path}', f'the first line of {first} is read as a header, but may be a message; {advice}')
-        return 'csv', False
+        raise GraphError(
+            f'cannot determine whether the first row of {first} is a header, because it may be a message; '
+            'say so with csv(..., header := true), or read it as a record with lines(...)'
+        )
     return kind, kind == 'jsonl' and holds_values(text, is_all)

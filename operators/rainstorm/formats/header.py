@@ -69,6 +69,14 @@ def data_value_in(first: Row, below: Sequence[Row]) -> str | None:
     return None
 
 
+def record_value_in(first: Row, below: Sequence[Row]) -> str | None:
+    """A word that recurs in its column, if nothing counts for a header. The row may then be a record."""
+    columns = [(value, column_of(below[:ROWS_COMPARED], place)) for place, value in enumerate(first)]
+    if any(vote(value, column) == 'header' for value, column in columns):
+        return None
+    return next((value for value, column in columns if kind_of(value) == 'word' and value in column), None)
+
+
 def has_recurring_word(first: Row, below: Sequence[Row]) -> bool:
     """Whether a word of the row recurs in its column, and none stands above nothing but numbers."""
     rows = below[:ROWS_COMPARED]

@@ -1,46 +1,58 @@
-"""Warns when `1.234` first appears far down in a column of whole numbers of a semicolon-separated file.
+"""Refuses `1.234` in a semicolon-separated file that shows no decimal point, if a step may parse its column.
 
-A list of towns sorted by size has `900` in the rows from which the format is detected, and `1.234`
-after them. `float()` reads that as a fraction and raises nothing.
+`float()` would read that as a fraction, and raise nothing. It may come far down: a list of towns sorted by size has
+`900` in its first rows.
 """
 
 from __future__ import annotations
 
 import re
 
-from .._decimals import ambiguous, is_point, kind_of
-from .._warnings import warn
+from .._decimals import is_ambiguous, is_point, kind_of
+from .._errors import UnsupportedError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-# Format detection has seen at least this much of the file, and has reported what it found.
+    from .._table import TableReader
+
+# So much of a file chooses the columns to check.
 SAMPLE_ROWS, SAMPLE_CHARACTERS = 2000, 60_000
 GROUP = re.compile(r'\.\d{3}(?![\d.,])')
 
 
-def warn_of_thousands(integers: tuple[int, ...] | None, names: Sequence[str], rows: Sequence[Sequence[str]],
-                      text: str, converted: Sequence[int]) -> tuple[int, ...] | None:
-    """Checks the columns at `integers` in the `rows` of `text`, and returns those to keep checking.
+def check_thousands(reader: TableReader, rows: Sequence[Sequence[str]], text: str) -> tuple[int, ...] | None:
+    """Checks the reader's `integers` in the `rows` of `text`, and returns those to keep checking.
 
-    None stands for a file that has had no rows yet. The `converted` columns are read with a decimal comma.
+    None stands for a file that has had no rows yet. Raises UnsupportedError.
     """
+    integers = reader.integers
     if integers is None:
-        sample = rows[:min(SAMPLE_ROWS, 1 + len(rows) * SAMPLE_CHARACTERS // max(1, len(text)))]
+        sample = rows[: min(SAMPLE_ROWS, 1 + len(rows) * SAMPLE_CHARACTERS // max(1, len(text)))]
         if not any(sample):
             return None
-        columns = [values_at(sample, place) for place in range(len(names))]
+        columns = [values_at(sample, place) for place in range(len(reader.names))]
         if any(is_point(value) for column in columns for value in column):
             return ()
-        integers = tuple(place for place, column in enumerate(columns) if ''.join(column).replace('-', '').isdigit())
+        integers = tuple(place for place, column in enumerate(columns) if _has_only_digits(column))
     if not integers or not GROUP.search(text):
         return integers
     dotted = {place: values for place in integers if '.' in ''.join(values := values_at(rows, place))}
     for place, values in dotted.items():
-        if place not in converted and kind_of(values) in ('thousands', 'millions'):
-            warn(f'thousands in {names[place]}', ambiguous([names[place]]))
+        name = reader.names[place]
+        number = next(filter(is_ambiguous, values), None)
+        is_doubtful = number and place not in reader.decimals and kind_of(values) in ('thousands', 'millions')
+        if is_doubtful and not {'*', name.lower()}.isdisjoint(reader.dialect.find_parsed()):
+            raise UnsupportedError(
+                f'cannot tell whether {number!r} in column {name!r} of {reader.source} has thousands or decimals; '
+                "say so with csv(decimal=',') or csv(decimal='.')"
+            )
     return tuple(place for place in integers if place not in dotted)
+
+
+def _has_only_digits(column: Sequence[str]) -> bool:
+    return ''.join(column).replace('-', '').replace('.', '').isdigit()
 
 
 def values_at(rows: Sequence[Sequence[str]], place: int) -> list[str]:

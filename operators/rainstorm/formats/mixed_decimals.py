@@ -2,17 +2,16 @@
 
 `1.234` is a thousand in a chosen column and a fraction in any other, and `float()` accepts both. So the job fails if
 a column has such a number, and the file's values contradict the choice. For example, 2,000 prices such as `1.799`
-are taken for thousands until `1.75` follows. Any other mix of values gets a warning.
+are taken for thousands until `1.75` follows.
 
-The rules are those of `src/connectors/text/decimal-check.ts`. Under the engine, that file applies them and this one
-only warns. A job fails only for the columns that its steps or queries read (`runtime/query/chosen_decimals.py`).
+The rules are those of `src/connectors/text/decimal-check.ts`. Under the engine, that file applies them.
+A job fails only for the columns that its steps or queries read (`runtime/query/chosen_decimals.py`).
 """
 
 from __future__ import annotations
 
 from .._decimals import text_columns
 from .._encoding import Unreadable
-from .._warnings import warn
 from .decimal_tally import Tally, has_nothing_to_convert, joined_column
 
 TYPE_CHECKING = False
@@ -25,12 +24,13 @@ if TYPE_CHECKING:
     # What all columns of a comma-separated file that has a decimal point suggest together.
     Convention = Literal['points', 'commas', None]
 
+_ADDRESS_POINTS = 3
+
 
 class MixedDecimals:
     """The check for one file, which `source` names in errors."""
 
     def __init__(self, source: str, dialect: Dialect) -> None:
-        self.only_warns = False
         self._source = source
         self._dialect = dialect
         self._totals: list[Tally] = []
@@ -48,27 +48,23 @@ class MixedDecimals:
         for place, tally in enumerate(self._totals):
             values = joined_column(rows, place)
             # Words and integers count only for `_convention`, and skipping them is much faster.
-            if (delimiter[0] == ',' and not self.only_warns) or not has_nothing_to_convert(values):
+            if delimiter[0] == ',' or not has_nothing_to_convert(values):
                 tally.count(values)
         convention = _convention(self._totals, delimiter)
         for place, (name, tally) in enumerate(zip(names, self._totals)):
-            if not self.only_warns and place not in self._texts:
+            if place not in self._texts:
                 self._judge(name, tally, place in chosen, convention)
-            if place in chosen or name.lower() not in self._dialect.declared_texts:
-                _warn_of_mix(name, tally, place in chosen)
-            if not self.only_warns and place in chosen:
-                self._warn_of_address(name, tally)
 
-    def _warn_of_address(self, name: str, tally: Tally) -> None:
+    def _address(self, name: str, tally: Tally) -> str | None:
         """Nothing shows that `192.168.178.101` is a number, if its column has no other kind and is not parsed."""
         counts = tally.counts
-        spellings = {'*', name.lower()}
         has_only_millions = not counts['integer'] and 0 < counts['millions'] == counts['rewritable']
-        if has_only_millions and spellings.isdisjoint(self._dialect.parsed_columns):
-            _warn(name, f'{tally.examples["millions"]!r} in {name} is converted, although it may be text')
+        is_parsed = not {'*', name.lower()}.isdisjoint(self._dialect.parsed_columns)
+        example = tally.examples.get('millions', '')
+        return example if has_only_millions and not is_parsed and example.count('.') == _ADDRESS_POINTS else None
 
     def _judge(self, name: str, tally: Tally, is_chosen: bool, convention: Convention) -> None:
-        if number := _misread(tally, is_chosen, convention):
+        if number := _misread(tally, is_chosen, convention) or (is_chosen and self._address(name, tally)):
             is_read = not {'*', name.lower()}.isdisjoint(self._dialect.read_columns)
             if is_read and self._dialect.refuses_mixed_decimals:
                 raise Unreadable(self._problem(name, number))
@@ -128,19 +124,3 @@ def _false_number(tally: Tally) -> str | None:
 
 def _has_dates_or_lists(tally: Tally) -> bool:
     return tally.counts['figure'] > tally.counts['point']
-
-
-def _warn_of_mix(name: str, tally: Tally, is_chosen: bool) -> None:
-    number = tally.examples.get('rewritable')
-    figure = tally.examples.get('figure')
-    if number and not is_chosen:
-        problem = f'{number!r} in {name} is not converted, because of the first rows of its file'
-    elif number and figure:
-        problem = f'{number!r} in {name} is converted, although {figure!r} does not use a decimal comma'
-    else:
-        return
-    _warn(name, problem)
-
-
-def _warn(name: str, problem: str) -> None:
-    warn(f'mixed decimals in {name}', f'{problem}; name the columns to convert with csv(decimal=[...])')

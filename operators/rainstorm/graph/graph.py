@@ -12,7 +12,7 @@ from .time import Timed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
     from typing import Any
 
     from .._steps import Step
@@ -62,6 +62,8 @@ class Graph:
             if dialect is None:
                 continue
             dialect.needed.update(self.columns_needed(source))
+            dialect.queried = source.queried_columns
+            dialect.find_parsed = self._finder_of_parsed(source)
             dialect.is_only_queried = self._is_only_queried(source)
             if dialect.decimal == ',':
                 from .column_uses import parsed_columns, read_columns
@@ -72,6 +74,16 @@ class Graph:
                 from .column_uses import declared_texts
 
                 dialect.declared_texts = sorted(declared_texts(self, source))
+
+    def _finder_of_parsed(self, source: Source) -> Callable[[], Collection[str]]:
+        """A plain function, so that a copy of the dialect does not copy the graph."""
+
+        def find() -> Collection[str]:
+            from .column_uses import parsed_columns
+
+            return parsed_columns(self, source)
+
+        return find
 
     def _is_only_queried(self, node: Node) -> bool:
         others = [reader for reader, _ in self.consumers[node] if reader.kind != 'sql']

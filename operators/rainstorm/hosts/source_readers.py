@@ -176,8 +176,7 @@ def _csv_reader(layout: dict[str, Any], dialect: Any) -> Read:
     reader.name_columns(tuple(layout['names']))
     reader.has_backslashes = False  # the engine has already rewritten them
     reader.header = layout.get('repeated', [])
-    if reader.mixed_decimals:
-        reader.mixed_decimals.only_warns = True  # the engine checks the whole file
+    reader.mixed_decimals = None  # the engine checks the whole file
 
     def rows_in(text: str) -> Piece:
         piece = reader.take(text, True)

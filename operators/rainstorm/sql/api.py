@@ -55,7 +55,7 @@ from .infer.policies import NUMBER_TYPES
 from .infer.profile.sample import profile_sample
 from .infer.profile.texts import infer_columns
 from .infer.profile.whole_values import are_maps, as_column
-from .infer.profiles import CAST_COMMA, FILLED, FIRST_VALUE, MISFIT, NESTED, REFUSED, Profiles, having, marked, merge
+from .infer.profiles import FILLED, FIRST_VALUE, MISFIT, NESTED, REFUSED, Profiles, having, marked, merge
 from .infer.question import TYPED, QueryTable, Verdict
 from .infer.running import Abilities, Choice, RunningTable
 from .infer.thresholds import NESTING_MAX, SAMPLE_BYTES
@@ -186,7 +186,6 @@ __all__ = [
     'ANY_ORDER',
     'AT_POSITION',
     'BYTES',
-    'CAST_COMMA',
     'CHANGES',
     'COMMAS_IN_TEXT',
     'CSV_OBJECTS',

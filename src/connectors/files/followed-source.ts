@@ -100,7 +100,7 @@ export class FollowedSource implements Source {
   ): Promise<FollowedSource> {
     const { clock, log } = options;
     const warnings = new CountedWarnings(options);
-    const records = { ...recordsOf(options, ofMany), warn: warnings.warn };
+    const records = recordsOf(options, ofMany);
     const about: FollowedLogOptions = {
       path,
       records,

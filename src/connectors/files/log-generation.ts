@@ -7,7 +7,7 @@
  *   const cut = await file.take(line, 1000);      // null: no complete record yet
  */
 import { crc32, present } from '../../core/index.ts';
-import type { DecimalColumns, JobWarning, SourceSpec } from '../../job/index.ts';
+import type { DecimalColumns, SourceSpec } from '../../job/index.ts';
 import type { KernelPool, RecordFormat, TupleRoutes } from '../../kernels/index.ts';
 import type { SourceIdentity } from '../source-input.ts';
 import { DecimalCheck } from '../text/decimal-check.ts';
@@ -77,7 +77,6 @@ export interface LogRecords {
   readonly decimalColumns: DecimalColumns;
   /** Throws if a file with these settings lacks a column that it must have. */
   readonly checkColumns?: (name: string, source: SourceSpec) => void;
-  readonly warn?: ((warning: JobWarning) => Promise<void>) | undefined;
   /** By log, so that a file that is opened again need not count its rows again. */
   readonly closedChecks?: Map<string, ClosedCheck> | undefined;
   readonly sourceIndex: number;
@@ -390,8 +389,8 @@ export class LogGeneration {
 
   #readerOf(source: SourceSpec, text: SourceText): Reader {
     const { kernels, routes, sourceIndex, fileNumber, readBytes, formatOf } = this.#options.records;
-    const { decimalColumns: columns, warn } = this.#options.records;
-    this.#decimals ??= DecimalCheck.of({ name: this.#options.path, source, columns, warn });
+    const { decimalColumns: columns } = this.#options.records;
+    this.#decimals ??= DecimalCheck.of({ name: this.#options.path, source, columns });
     const cutter = new RecordCutter({
       decimals: this.#decimals,
       kernels,

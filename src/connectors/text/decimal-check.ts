@@ -11,12 +11,7 @@
  * `formats/mixed_decimals.py` applies the same rules without the engine.
  */
 import { assert, type Fault, fault } from '../../core/index.ts';
-import {
-  type DecimalColumns,
-  isTextColumn,
-  type JobWarning,
-  type SourceSpec,
-} from '../../job/index.ts';
+import { type DecimalColumns, isTextColumn, type SourceSpec } from '../../job/index.ts';
 import {
   addTally,
   type DecimalTally,
@@ -30,11 +25,12 @@ export interface CheckedFile {
   /** The settings for this file. */
   readonly source: SourceSpec;
   readonly columns: DecimalColumns;
-  readonly warn?: ((warning: JobWarning) => Promise<void>) | undefined;
 }
 
 /** What all columns of a comma-separated file that has a decimal point suggest together. */
 type Convention = 'points' | 'commas' | null;
+
+const ADDRESS_GROUPS = 4;
 
 export class DecimalCheck {
   /** The offset up to which the text has been counted. */
@@ -44,7 +40,6 @@ export class DecimalCheck {
   readonly #names: readonly string[];
   readonly #chosen: ReadonlySet<number>;
   readonly #texts: ReadonlySet<string>;
-  readonly #warned = new Set<string>();
   readonly #totals: readonly DecimalTally[];
   /**
    * All files of a followed log or folder take the choice that was made for the first one, so their
@@ -102,7 +97,7 @@ export class DecimalCheck {
       const tally = this.#totals[place];
       const isChosen = this.#chosen.has(place);
       let number = isChosen
-        ? wronglyConverted(tally, convention, use !== 'unknown')
+        ? (wronglyConverted(tally, convention) ?? this.#address(column, tally))
         : this.#missed(tally, convention, resemblesFirst);
       if (!isChosen && use === 'number') number ??= commaAmongPoints(tally);
       if (number === undefined) continue;
@@ -112,33 +107,14 @@ export class DecimalCheck {
     return null;
   }
 
-  /** Warns of numbers that stay in a column of text, and of converted values that may be text. */
-  async warn(): Promise<void> {
-    const { columns, warn } = this.#file;
-    for (const [place, column] of this.#names.entries()) {
-      const isRead = columns.has(column.toLowerCase()) || columns.has('*');
-      const doubt = isRead && !this.#warned.has(column) && this.#doubt(place, column);
-      if (!doubt) continue;
-      this.#warned.add(column);
-      const message = `${doubt}; set \`decimal\` to a list of the columns to convert, as in csv(decimal=[...])`;
-      await warn?.({ topic: `mixed decimals in ${column}`, message });
-    }
-  }
-
-  #doubt(place: number, column: string): string | undefined {
-    const tally = this.#totals[place];
-    if (isTextColumn(this.#file.source, column)) return undefined;
-    if (this.#texts.has(column)) {
-      const number = (tally.ambiguous ?? tally.comma)?.example;
-      return number && `'${number}' in ${column} is not converted, because that column is text`;
-    }
-    if (!this.#chosen.has(place)) return undefined;
+  /** Nothing shows that `192.168.178.101` is a number among words, or in a column that has no other kind and is not parsed. */
+  #address(column: string, tally: DecimalTally): string | undefined {
+    const example = tally.millions?.example;
+    if (example?.split('.').length !== ADDRESS_GROUPS) return undefined;
     const isMostlyWords = !tally.comma && count(tally, 'word') > count(tally, 'rewritable');
     const parsed = this.#file.source.checksDecimals?.parsed ?? [];
     const isParsed = parsed.includes(column.toLowerCase()) || parsed.includes('*');
-    const mayBeAddress = isMostlyWords || (hasOnlyMillions(tally) && !isParsed);
-    const value = mayBeAddress ? tally.millions?.example : falseNumber(tally);
-    return value && `'${value}' in ${column} is converted, although it may be text`;
+    return isMostlyWords || (hasOnlyMillions(tally) && !isParsed) ? example : undefined;
   }
 
   /**
@@ -202,15 +178,11 @@ function withTwoMeanings(tally: DecimalTally, convention: Convention): string | 
 }
 
 /** A value of a column that is chosen, but should not be. */
-function wronglyConverted(
-  tally: DecimalTally,
-  convention: Convention,
-  isRead: boolean,
-): string | undefined {
+function wronglyConverted(tally: DecimalTally, convention: Convention): string | undefined {
   if (tally.point && tally.unconfirmed) return tally.unconfirmed.example;
   const hasNoEvidence = !(tally.rewritable || tally.point) && convention !== 'points';
   if (hasNoEvidence || suggestsCommas(tally, convention)) return undefined;
-  return withTwoMeanings(tally, convention) ?? (isRead ? falseNumber(tally) : undefined);
+  return withTwoMeanings(tally, convention) ?? falseNumber(tally);
 }
 
 /** A value that only looks like a number: `1,2` beside `1,2,3`, or an IP address beside others. */

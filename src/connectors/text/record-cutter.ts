@@ -124,7 +124,6 @@ export class RecordCutter {
       const problem = decimals.problem();
       if (problem !== null) throw problem;
     }
-    await decimals.warn();
     return cut;
   }
 

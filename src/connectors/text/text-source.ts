@@ -187,7 +187,7 @@ export class TextSource implements Source {
       };
       const queried = projectionOf(plan.spec, index);
       const columns = decimalColumnsOf(plan.spec, index);
-      const decimals = DecimalCheck.of({ name: cutting.file, source, columns, warn: options.warn });
+      const decimals = DecimalCheck.of({ name: cutting.file, source, columns });
       const asColumns = takesColumns(plan.spec, index, queried);
       const isLocal = options.sendsLocalRanges && content === null && location().kind === 'local';
       const localFile = isLocal && decimals === undefined ? await localFileOf(input) : null;

@@ -19,6 +19,7 @@ import { withFormerHeaders } from '../../old-formats/index.ts';
 import { isStoredDelimiter } from '../../records/index.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
+import { readingSources } from '../streams/source-readers.ts';
 import { abridgedLists, addedOrRemoved } from './abridged-lists.ts';
 import { checkSources } from './checks.ts';
 import { openJob, type ResolveJobOptions, resolveJob } from './resolve-job.ts';
@@ -73,7 +74,9 @@ export async function changedSetting(
     // Releases differ in what they take for a log, so the job keeps its own finding.
     const { pattern, isLog, encoding } = stored.sources[i];
     // A job also keeps its encoding, which no sample may show.
-    const keepsEncoding = source.encoding === 'auto' && !['utf-8', 'bytes'].includes(encoding);
+    const given = readingSources(job.spec, job.streams, i).map((reader) => reader.options);
+    const isOpen = [source, ...given].every((own) => own.encoding === 'auto');
+    const keepsEncoding = isOpen && !['utf-8', 'bytes'].includes(encoding);
     return { ...source, pattern, ...(isLog && { isLog }), ...(keepsEncoding && { encoding }) };
   });
   await checkSources(job.spec, options.fs);

@@ -185,9 +185,9 @@ async function findPartitions({ spec, input }: Reading): Promise<Partial<Draft>>
 }
 
 async function detectFormats({ job, input, ...draft }: Reading): Promise<Partial<Draft>> {
-  const { spec, notes, ...found } = await withDetectedFormats({ ...input, ...draft }, job.streams);
+  const { spec, ...found } = await withDetectedFormats({ ...input, ...draft }, job.streams);
   const readers = found.readers.map((reader, i) => withoutPartitions(reader, spec.sources[i]));
-  return { spec, readers, notes };
+  return { spec, readers };
 }
 
 function decideKeys({ spec, job }: Draft & Resolving): Change {

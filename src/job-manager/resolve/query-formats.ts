@@ -5,6 +5,7 @@
  * Such a source starts out as CSV. If a sample shows JSON or Parquet, the query gets JSON Lines instead.
  * If it shows a log, the query gets one row for each line.
  */
+import { fault } from '../../core/index.ts';
 import { isPipe, type JobSpec } from '../../job/index.ts';
 import { textKindOf } from '../../records/index.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
@@ -17,14 +18,13 @@ interface Readers {
   readonly readers: readonly SourceReader[];
 }
 
-/** Returns the job with the detected formats, and warnings about doubtful guesses. */
+/** Returns the job with the detected formats. @throws SOURCE_FIRST_ROW_UNCLEAR */
 export async function withDetectedFormats(
   job: QueryInput & Readers,
   streams: DescribedJob['streams'],
-): Promise<Readers & { readonly notes: readonly string[] }> {
+): Promise<Readers> {
   const sources = [...job.spec.sources];
   const readers = [...job.readers];
-  const notes: string[] = [];
   for (const [i, source] of job.spec.sources.entries()) {
     const reading = readingSources(job.spec, streams, i);
     if (!reading.some(({ options }) => options.detect)) continue;
@@ -37,11 +37,13 @@ export async function withDetectedFormats(
     });
     // A job file may declare the format of a source that its query does not name.
     const isDeclared = source.delimiter !== 'auto' || source.header !== 'auto';
-    const name = isPipe(source.file) ? 'stdin' : source.file;
     if (kind === 'doubtful csv' && !isDeclared) {
-      notes.push(
-        `warning: the first line of ${name} is read as a header, but may be a message; csv(..., header := true) confirms that, and lines(...) reads every line as a row`,
-      );
+      throw fault('SOURCE_FIRST_ROW_UNCLEAR', {
+        source: isPipe(source.file) ? 'stdin' : source.file,
+        reason: 'it may be a message',
+        header: 'csv(..., header := true)',
+        record: 'lines(...)',
+      });
     }
     if (kind === 'csv' || kind === 'doubtful csv' || (kind === 'log' && isDeclared)) continue;
     const { readAs: _, queriedAs, ...rest } = source;
@@ -49,5 +51,5 @@ export async function withDetectedFormats(
     sources[i] = { ...rest, format: 'lines', ...settings };
     readers[i] = { ...readers[i], table: null, readsJson: kind === 'json' };
   }
-  return { spec: { ...job.spec, sources }, readers, notes };
+  return { spec: { ...job.spec, sources }, readers };
 }

@@ -37,16 +37,8 @@ import {
   type StreamTable,
 } from '../../records/index.ts';
 import { streamReader } from '../streams/source-readers.ts';
-import { warnOfLaterDecimals } from './source-decimals.ts';
 import { checkFieldOptions } from './source-fields.ts';
-import {
-  aboutEncoding,
-  asWarning,
-  LINE_ENDS,
-  nameOf,
-  noteOnRawLines,
-  quotedLine,
-} from './source-notes.ts';
+import { aboutEncoding, LINE_ENDS, nameOf, noteOnRawLines, quotedLine } from './source-notes.ts';
 import { SourceSample } from './source-sample.ts';
 
 /** Matches text that is blank, begins with an array or an object, or has a whole object on a later line. */
@@ -120,7 +112,6 @@ export async function resolveSource(
   const found = settingsDetectedPerFile(options.spec.sources[index], options);
   const began = await firstLogFile(options, index);
   const csvOptions = csvOptionsOf(options, index);
-  const decimalWarning = await warnOfLaterDecimals(options, index);
   return {
     source: {
       ...source,
@@ -131,7 +122,7 @@ export async function resolveSource(
     },
     types,
     rows,
-    note: decimalWarning === null ? note : asWarning(`${note}; ${decimalWarning}`),
+    note,
   };
 }
 
@@ -221,13 +212,12 @@ function resolveFromFirstFile(
     if (encoding === null) throw fault('SOURCE_ENCODING_UNKNOWN', { source: nameOf(source) });
     const delimiter = await delimiterToRewrite(source, sample, encoding);
     const { text, isAll } = await sample.withDelimiter(delimiter).text(encoding);
-    const { fields, found, rows, isDoubtful } =
+    const { fields, found, rows } =
       source.format === 'json'
-        ? { fields: { skip: skipOf(source) }, found: [], rows: [], isDoubtful: false }
+        ? { fields: { skip: skipOf(source) }, found: [], rows: [] }
         : detectCsv({ ...source, delimiter }, text, isAll, options.table);
     const parts = [...aboutEncoding(encoding, text), ...found];
-    const prefix = isDoubtful ? 'warning: ' : '';
-    const note = `${prefix}${nameOf(source)} is read as ${source.format}: ${parts.join('; ')}`;
+    const note = `${nameOf(source)} is read as ${source.format}: ${parts.join('; ')}`;
     return {
       source: { ...source, ...fields, encoding },
       note: parts.length === 0 ? null : note,

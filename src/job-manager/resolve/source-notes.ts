@@ -19,11 +19,6 @@ export function nameOf({ file }: SourceSpec): string {
   return isPipe(file) ? 'stdin' : file;
 }
 
-/** Marks a note so that --silent prints it. */
-export function asWarning(note: string): string {
-  return note.startsWith('warning: ') ? note : `warning: ${note}`;
-}
-
 export function quotedLine(line: string): string {
   return JSON.stringify(truncate(line, SHOWN_CHARS_MAX));
 }

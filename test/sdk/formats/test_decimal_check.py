@@ -10,6 +10,7 @@ from harness import Pipeline, form_of
 from local_process import LocalProcess
 from rainstorm import _files
 from rainstorm._encoding import Unreadable
+from rainstorm._errors import UnsupportedError
 from rainstorm.formats.decimal_check import DecimalCommaError
 
 
@@ -152,14 +153,13 @@ class DecimalCheck(unittest.TestCase):
                 decimal=['price'],
             )
 
-    def test_thousands_that_begin_far_down_get_a_warning(self):
+    def test_thousands_that_a_step_parses_are_refused_wherever_they_begin(self):
         towns = [f'{100 + i // 4}' for i in range(3000)]
-        for last, expected in ((['1.234', '9.100'], 1), (['1.234', '9.5'], 0), (['7'], 0)):
-            with self.subTest(last), mock.patch('rainstorm.formats.late_thousands.warn') as warn:
-                run(CONVERSIONS['float'], prices(*towns, *last))
-                self.assertEqual(warn.call_count, expected)
-                for call in warn.call_args_list:
-                    self.assertRegex(call.args[1], r"numbers in price .*csv\(decimal=','\)")
+        for values in (['1.200', '950'], [*towns, '1.234', '9.100']):
+            with self.assertRaisesRegex(UnsupportedError, r"'1.2\d+' in column 'price'.*csv\(decimal=','\)"):
+                run(CONVERSIONS['float'], prices(*values))
+        self.assertEqual(run(CONVERSIONS['float'], prices(*towns, '1.234', '9.5'))[0][-2:], [1.234, 9.5])
+        self.assertEqual(run(lambda row: row.price, prices('1.200', '950')), (['1.200', '950'], 0))
 
 
 if __name__ == '__main__':

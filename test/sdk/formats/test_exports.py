@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import unittest
 from typing import Any
-from unittest import mock
 
 import rainstorm
 from rainstorm import agg
 from rainstorm._encoding import Unreadable
-from rainstorm.formats import footer, mixed_decimals
+from rainstorm.formats import footer
 from rainstorm.sql.uses.column_uses import parsed_names
 
 HOSTS = ['host;load', 'web;off', 'db;off', '192.168.178.101;1.234']
@@ -49,13 +48,11 @@ class DecimalCommas(unittest.TestCase):
         self.assertEqual(german(lambda row: row.load, number).test(*HOSTS)[-1], 1234)
         self.assertEqual(german(lambda row: int(row.host.split('.')[0], 36)).test(*HOSTS)[-1], int('192', 36))
 
-    def test_a_lone_address_gets_a_warning_unless_a_step_parses_it(self) -> None:
+    def test_a_lone_address_is_refused_unless_a_step_parses_it(self) -> None:
         lines = ['id;host', *['1;'] * 2_100, '2;192.168.178.101']
-        with mock.patch.object(mixed_decimals, 'warn') as warn:
-            german(lambda row: float(row.host or 0)).test(*lines)
-            warn.assert_not_called()
+        self.assertEqual(german(lambda row: float(row.host or 0)).test(*lines)[-1], 192_168_178_101)
+        with self.assertRaisesRegex(Unreadable, "'192.168.178.101' in column 'host'.*`decimal` to a list"):
             german().test(*lines)
-        self.assertRegex(warn.call_args.args[1], r"'192.168.178.101' in host is converted.*decimal=\[")
 
     def test_declared_text_keeps_every_character(self) -> None:
         lines = ['load;host', *['0;'] * 2_100, '2,5;192.168.178.101']

@@ -87,20 +87,23 @@ class NumbersAsText(unittest.TestCase):
             data = ''.join(f'{{"v": "{one}"}}\n' for one in values).encode()
             self.assertEqual(infer_columns(data, CSV_OBJECTS)[1].get('v'), example, values)
 
-    def test_only_a_query_that_orders_them_warns(self):
-        table = Table({'id': 'int64', 'fee': 'string'}, doubts={'fee': '$9'})
-        for query, count in {
-            'SELECT max(fee) FROM t': 1,
-            "SELECT id FROM t WHERE fee > '5'": 1,
-            'FROM t ORDER BY 2': 1,
-            'SELECT rank() OVER (ORDER BY paid) FROM (SELECT fee AS paid FROM t)': 1,
-            'SELECT min(fee) AS fee FROM t': 1,
-            'FROM t ORDER BY 1': 0,
-            'SELECT fee[2:]::INTEGER AS fee FROM t ORDER BY fee': 0,
-            'SELECT arg_max(fee, id), max(fee[2:]::INTEGER) FROM t': 0,
-        }.items():
-            found = ' '.join(compile_query(query, {'t': table}).warnings)
-            self.assertEqual(found.count('fee of t is text, because of values such as "$9"'), count, query)
+    def test_only_a_query_that_orders_them_is_refused(self):
+        rows = 'id,fee', '1,$9', '2,$10'
+        for query in (
+            'SELECT max(fee) FROM t',
+            "SELECT id FROM t WHERE fee > '5'",
+            'FROM t ORDER BY 2',
+            'SELECT rank() OVER (ORDER BY paid) FROM (SELECT fee AS paid FROM t)',
+            'SELECT min(fee) AS fee FROM t',
+        ):
+            with self.assertRaisesRegex(UnsupportedError, r'such as "\$9", .* alphabetically', msg=query):
+                over_csv(query, *rows)
+        for query, count in (
+            ('FROM t ORDER BY 1', 2),
+            ('SELECT fee[2:]::INTEGER AS fee FROM t ORDER BY fee', 2),
+            ('SELECT arg_max(fee, id), max(fee[2:]::INTEGER) FROM t', 1),
+        ):
+            self.assertEqual(len(over_csv(query, *rows)), count, query)
 
     def test_a_refusal_shows_the_value(self):
         with self.assertRaisesRegex(UnsupportedError, 'fee of t is text, because of values such as "1,200.50"'):

@@ -15,7 +15,7 @@ import rainstorm
 from rainstorm._decimals import with_point
 from rainstorm._errors import UnsupportedError
 from rainstorm._table import with_points
-from rainstorm.formats import decimal_tally, mixed_decimals
+from rainstorm.formats import decimal_tally
 from rainstorm.runtime.query.chosen_decimals import decimal_uses
 from rainstorm.sql.api import TableTypes
 
@@ -30,11 +30,6 @@ def total_of(values: list[str], decimal: str = "','", select: str = SUM) -> Any:
 
 
 class Decimals(unittest.TestCase):
-    def setUp(self) -> None:
-        silenced = mock.patch.object(mixed_decimals, 'warn')
-        silenced.start()
-        self.addCleanup(silenced.stop)
-
     def test_a_later_file_has_the_columns_and_commas_of_the_first_in_any_letter_case(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
             for n, text in enumerate(['id;p\n1;1,5\n', 'P;ID\n1.200;2\n', 'id;p\n3;2.000\n', 'id;p\n4;0.5\n5;1.125\n']):

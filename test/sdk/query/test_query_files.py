@@ -27,7 +27,7 @@ def run(query, text, name='t.csv', **options):
     with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stderr(io.StringIO()) as stderr:
         warnings.simplefilter('ignore', ResourceWarning)
         Path(folder, name).write_bytes(text if isinstance(text, bytes) else text.encode())
-        rows = rainstorm.sql(query.replace('FILE', f"'{folder}/{name}'"), **options).collect()
+        rows = rainstorm.sql(query.replace('FILE', f"'{folder}/{name}'"), **options).collect(max_dead_letters=9)
     return [tuple(row.values()) for row in rows], stderr.getvalue()
 
 
@@ -48,9 +48,9 @@ class Logs(unittest.TestCase):
 
     def test_a_long_header_is_a_header_unless_the_query_names_line(self):
         text = 'Full name of the customer\nFirst Buyer\nSecond Buyer\n'
-        rows, stderr = run('SELECT count(*) FROM FILE', text, 't.txt')
-        self.assertEqual(rows, [(2,)])
-        self.assertIn('lines(...) reads every line', stderr)
+        with self.assertRaisesRegex(GraphError, r'may be a message.*header := true.*lines\('):
+            run('SELECT count(*) FROM FILE', text, 't.txt')
+        self.assertEqual(run('SELECT count(*) FROM csv(FILE, header := true)', text, 't.txt'), ([(2,)], ''))
         self.assertEqual(run('SELECT count("Full name of the customer") FROM FILE', text, 't.txt'), ([(2,)], ''))
         self.assertEqual(run('SELECT count(line) FROM FILE', text, 't.txt'), ([(3,)], ''))
 
@@ -172,15 +172,15 @@ class Dates(unittest.TestCase):
             self.assertEqual(rows, [(1,)])
             self.assertIn('dateformat', stderr)
 
-    def test_a_cast_warns(self):
-        self.assertIn('a cast may misread', run('SELECT day::DATE FROM FILE', self.STATEMENT)[1])
+    def test_a_cast_is_refused(self):
+        self.assertRaisesRegex(UnsupportedError, 'may misread', run, 'SELECT day::DATE FROM FILE', self.STATEMENT)
         self.assertEqual(run('SELECT day::VARCHAR FROM FILE', self.STATEMENT)[1], '')
 
     def test_the_suggested_format_fits_the_value(self):
         formats = {'13.01.2026': "'%d.%m.%Y'", '01-13-2026': "'%m-%d-%Y'", '05/01/26': "'%d/%m/%y' or '%m/%d/%y'"}
         for value, expected in formats.items():
-            _, stderr = run('SELECT max(day) FROM FILE', f'day,amount\n{value},1\n')
-            self.assertIn(f'dateformat := {expected},', stderr)
+            with self.assertRaisesRegex(UnsupportedError, f'dateformat := {expected},'):
+                run('SELECT max(day) FROM FILE', f'day,amount\n{value},1\n')
 
     def test_dateformat_reads_inferred_and_declared_columns(self):
         query = "SELECT max(day), max(booked) FROM csv(FILE, dateformat := '%d/%m/%y')"
@@ -192,6 +192,44 @@ class Dates(unittest.TestCase):
         query = "FROM csv(FILE, dateformat := ['%Y%m%d', '%d.%m.%Y %H:%M', '%d/%m/%Y'])"
         rows, _ = run(query, 'a,b,c\n20260105,05.01.2026 10:30,05/01/26\n')
         self.assertEqual(rows, [(datetime.date(2026, 1, 5), datetime.datetime(2026, 1, 5, 10, 30), '05/01/26')])
+
+
+class Headers(unittest.TestCase):
+    TOWNS = 'Anna,Paris\nBob,Rome\nCem,Paris\n'
+
+    def test_a_first_row_that_is_like_a_record_must_be_declared(self):
+        with self.assertRaisesRegex(Unreadable, "'Paris' could be data"):
+            run('SELECT count(*) FROM FILE', self.TOWNS)
+        self.assertEqual(run('SELECT count(*) FROM csv(FILE, header := false)', self.TOWNS), ([(3,)], ''))
+
+    def test_years_above_amounts_and_names_that_the_query_uses_are_a_header(self):
+        self.assertEqual(run('SELECT count(*) FROM FILE', 'land,2023\nDE,5\nFR,7\n'), ([(2,)], ''))
+        self.assertEqual(run('SELECT count(kind) FROM FILE', 'word,kind\nnice,kind\ncat,noun\n'), ([(2,)], ''))
+
+
+class Order(unittest.TestCase):
+    def largest(self, *values, source='FILE', **options):
+        text = 'id;v\n' + ''.join(f'1;{value}\n' for value in values)
+        return run(f'SELECT max(v) FROM {source}', text, **options)[0][0][0]
+
+    def test_amounts_dates_and_words_are_not_compared_as_text(self):
+        dates = '31/01/2026', '05/02/2026'
+        for values in (('1.200', '950'), dates, ('$9', '$10'), ('9', '10', 'ERR'), ('9.5', 'ERR')):
+            with self.assertRaisesRegex(UnsupportedError, 'alphabetically', msg=values):
+                self.largest(*values)
+            self.assertEqual(self.largest(*values, types={'v': 'VARCHAR'}), max(values))
+        self.assertEqual(self.largest('1.200', '950', source="csv(FILE, decimal := ',')"), 1200)
+
+    def test_a_word_after_the_sample_is_refused_too(self):
+        with self.assertRaisesRegex(UnsupportedError, 'alphabetically'):
+            run('SELECT max(v) FROM FILE', 'v,note\n' + f'9,{"x" * 100}\n' * 3000 + 'ERR,x\n')
+
+    def test_codes_keep_their_alphabetical_order(self):
+        for values in (('01067', '999'), ('10.0.0.1', '9.0.0.1'), ('53', '54', 'C5'), ('2026/01/31', '2026/02/05')):
+            self.assertEqual(self.largest(*values), max(values))
+
+    def test_a_cast_of_a_point_that_may_mark_thousands_is_refused(self):
+        self.assertRaisesRegex(UnsupportedError, 'may misread', run, 'SELECT v::DOUBLE FROM FILE', 'id;v\n1;1.200\n')
 
 
 class Numbers(unittest.TestCase):
@@ -223,31 +261,32 @@ class Numbers(unittest.TestCase):
 class Pairs(unittest.TestCase):
     TEXT = 'id,v\n1,"9,5"\n2,"10,10"\n'
 
-    def test_a_pair_is_a_number_unless_the_query_only_copies_it_or_needs_text(self):
+    def test_a_pair_is_a_number_or_text_if_the_query_needs_that(self):
         for query, values in (
             ('SELECT v FROM FILE', ['9,5', '10,10']),
             ('SELECT sum(p) FROM (SELECT v AS p FROM FILE)', [19.6]),
-            ('SELECT max(p) FROM (SELECT nullif(v, NULL) AS p FROM FILE)', [10.1]),
-            ('SELECT id FROM FILE WHERE v = 9.5', [1]),
+            ('SELECT id FROM FILE WHERE v > 9.6', [2]),
             ('SELECT try_cast(v AS DOUBLE) FROM FILE', [9.5, 10.1]),
             ("SELECT split(v, ',')[2] FROM FILE WHERE v = '9,5'", ['5']),
-            ('SELECT v FROM FILE ORDER BY v DESC', [10.1, 9.5]),
-            ('SELECT v FROM FILE ORDER BY 1', [9.5, 10.1]),
-            ('SELECT id FROM (FROM FILE ORDER BY 2 DESC LIMIT 1)', [2]),
             ('SELECT v FROM FILE WHERE id > 0 ORDER BY id DESC', ['10,10', '9,5']),
-            ('SELECT max(p) FROM FILE AS t(i, p)', [10.1]),
-            ("SELECT max(COLUMNS('v')) FROM FILE", [10.1]),
-            ('SELECT list_max(list(v)) FROM FILE', [10.1]),
-            ('SELECT max(if(id > 0, v, NULL)) FROM FILE', [10.1]),
-            ("SELECT id FROM FILE WHERE v = '9.5'", [1]),
-            ('SELECT id FROM FILE JOIN (SELECT 10.1 AS v) USING (v)', [2]),
             ("SELECT id FROM FILE WHERE v LIKE '%,10'", [2]),
             ("SELECT coalesce(v, 'none') FROM FILE WHERE v <> ''", ['9,5', '10,10']),
             ('SELECT v::TEXT FROM FILE', ['9,5', '10,10']),
         ):
-            rows, stderr = run(query, self.TEXT)
-            self.assertEqual(rows, [(one,) for one in values], query)
-            self.assertRegex(stderr, 'values such as 2,4 in v of .* are read as')
+            self.assertEqual(run(query, self.TEXT), ([(one,) for one in values], ''), query)
+
+    def test_a_query_whose_result_depends_on_a_guess_is_refused(self):
+        for query in (
+            'SELECT v FROM FILE ORDER BY 1',
+            'SELECT id FROM (FROM FILE ORDER BY 2 DESC LIMIT 1)',
+            'SELECT max(p) FROM FILE AS t(i, p)',
+            "SELECT max(COLUMNS('v')) FROM FILE",
+            'SELECT list_max(list(v)) FROM FILE',
+            "SELECT id FROM FILE WHERE v = '9.5'",
+            'SELECT id FROM FILE JOIN (SELECT 10.1 AS v) USING (v)',
+        ):
+            with self.assertRaisesRegex(UnsupportedError, 'may be decimals or lists', msg=query):
+                run(query, self.TEXT)
 
     def test_a_declaration_or_a_semicolon_settles_it(self):
         self.assertEqual(run('SELECT v FROM FILE', self.TEXT, types={'v': 'DOUBLE'})[0], [(9.5,), (10.1,)])
@@ -286,7 +325,7 @@ class Rows(unittest.TestCase):
     def test_a_markdown_fence_is_no_row(self):
         self.assertEqual(run('FROM FILE', '```csv\na,b\n1,2\n3,4\n```\n')[0], [(1, 2), (3, 4)])
         with self.assertRaisesRegex(UnsupportedError, "Markdown fence.*comment := '`'"):
-            run('FROM FILE', '```\nname\nAnn\n```\n')
+            run('FROM csv(FILE, header := true)', '```\nname\nAnn\n```\n')
 
     def test_a_field_may_hold_json_of_a_declared_type(self):
         self.assertEqual(run('SELECT v FROM FILE', 'id,v\n1,[1.50]\n', types={'v': 'VARCHAR[]'})[0], [(['1.50'],)])
@@ -330,7 +369,7 @@ class Rows(unittest.TestCase):
                 run(f'FROM csv(FILE, {options})', 'a\n1\n')
 
     def test_a_notice_shows_the_escape_sequences_of_a_header(self):
-        _, stderr = run('SELECT count(*) FROM FILE', '\x1b[2Ja,1\nb,x\nc,y\n')
+        _, stderr = run('SELECT count(*) FROM FILE', '\x1b[2Ja,1\nb,2\nc,3\n')
         self.assertIn('\\u001b[2Ja', stderr)
         self.assertNotIn('\x1b', stderr)
 

@@ -13,9 +13,8 @@ from query_task import Task
 from rainstorm._errors import UnsupportedError
 from rainstorm.sql.api import TableUses
 from rainstorm.sql.compile import compiler, mixed_rewrites
-from rainstorm.sql.infer import check
+from rainstorm.sql.infer.choose import misreadings
 from rainstorm.sql.read.ordered_values import ISO_TIMES, NUMBERS
-from rainstorm.sql.uses.orders import OrderUses
 from soak import scaled
 
 FILTER = "SELECT v AS r FROM t WHERE v > '50'"
@@ -28,7 +27,7 @@ def splits(table):
 
 class OddValues(unittest.TestCase):
     def test_without_the_check_a_word_is_above_fifty(self):
-        with mock.patch.object(OrderUses, 'misread', return_value=False):
+        with mock.patch.object(misreadings._Column, '_is_misordered', return_value=False):
             self.assertEqual(column(rebuilt(FILTER, table_of(9, 100, 'ERR'))), ['100', 'ERR'])
 
 
@@ -44,7 +43,7 @@ class Corrections(unittest.TestCase):
     def test_pivots_and_pairs_agree_with_sqlite(self):
         queries = [
             self.PIVOT,
-            'SELECT g % 4 AS g, max(v) AS r FROM t GROUP BY 1',
+            'SELECT g % 4 AS g, max(v) FILTER (WHERE g >= 0) AS r FROM t GROUP BY 1',
             'SELECT g % 2 AS g, min(v) FILTER (WHERE g > 1) AS r FROM t GROUP BY 1',
             'SELECT g, max(CASE WHEN g > 1 THEN v END) OVER (PARTITION BY g % 3) AS r FROM t',
             'SELECT a.g, CAST(count(*) AS TEXT) AS r FROM t a JOIN t b ON b.v < a.v GROUP BY a.g, a.v',
@@ -70,9 +69,7 @@ class MostlyWords(unittest.TestCase):
             query = f'SELECT min({wrapper}) AS r FROM t'
             first, second, third = [[row] for row in table_of('ERR', 9, 100, wrapper=wrapper)]
             self.assertEqual(column(rebuilt(query, first, second, third)), ['9'])
-            with mock.patch.object(check, 'warn') as warn:
-                task = Task(query, first).send(first + second)
-            self.assertIn('alphabetically', warn.call_args.args[1])
+            task = Task(query, first).send(first + second)
             self.assertRaisesRegex(UnsupportedError, 'first values.*alphabetically', task.restart().send, third)
 
     def test_a_function_without_sort_keys_is_refused_among_many_words(self):

@@ -17,7 +17,6 @@ import rainstorm
 from query_task import Task, lines
 from rainstorm._encoding import Unreadable
 from rainstorm._errors import NarrowTypesError, UnsupportedError
-from rainstorm.formats import mixed_decimals
 from rainstorm.sql.api import JSON_LINES, Csv
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.read.conversion import converted
@@ -164,8 +163,7 @@ class PythonReaders(unittest.TestCase):
     def test_a_number_with_two_meanings_is_read_alike_anywhere_or_refused(self) -> None:
         def reading(values: list[str], decimal: str | list[str] = ',') -> str:
             try:
-                with mock.patch.object(mixed_decimals, 'warn'):
-                    found = rainstorm.csv(decimal=decimal).test('id;v', *(f'{"x" * 40};{value}' for value in values))
+                found = rainstorm.csv(decimal=decimal).test('id;v', *(f'{"x" * 40};{value}' for value in values))
             except Unreadable as error:
                 self.assertRegex(str(error), r"'1.234' in column 'v'.*`decimal` to a list .*'\.'")
                 return 'refused'

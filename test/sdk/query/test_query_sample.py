@@ -15,7 +15,7 @@ from unittest import mock
 from query_task import Task, with_rebuilds
 from rainstorm import _warnings
 from rainstorm._decimals import detected
-from rainstorm._errors import NarrowTypesError
+from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.sql.api import (
     CSV_OBJECTS,
     JSON_LINES,
@@ -96,7 +96,7 @@ QUERIES = [
 LATE_SHAPES: list[tuple[str, list[Any], list[Any], list[str]]] = [
     ('', [None, {}], [{'x': 9}, {'x': 10, 'y': 2.5}], ['max(v.x)', "sum(v['y'])", 'max(v.X)']),
     (';', ['', '3'], ['9,5', '10,5'], ['max(v)', 'sum(v)', 'list(v)']),
-    (',', ['', '3'], ['9,5', '10,5'], ['max(v)', 'sum(v)', 'list(v)']),
+    (',', ['', '3'], ['9,5', '10,5'], ['sum(v)']),
     ('', [None, [], [{}]], [[{'x': 9}], [{'x': 10}, {}]], ['max(v[1].x)']),
     ('', [None, {}, {'x': {}}, {'x': None}], [{'x': {'y': 9}}, {'x': {'y': 10}}], ['max(v.x.y)', 'max(v.X.Y)']),
     (';', ['', 'NA', '3'], ['1.234,5', '0,125'], ['sum(try_cast(v AS DOUBLE))', 'list(v)']),
@@ -160,9 +160,10 @@ class EmptyColumns(unittest.TestCase):
         task = self.check('max(v)', None, [9, 10], 10)
         self.assertEqual((task.stored['sql']['plan']['warnings'], self.stderr.getvalue()), ([], ''))
 
-    def test_text_stays_text_after_a_restart_and_warns_if_it_looks_like_a_number(self) -> None:
-        self.check('max(v)', None, ['$9', 10], '10')
-        self.assertRegex(self.stderr.getvalue(), r'v of t is text, because of values such as "\$9", and .* alphabet')
+    def test_text_stays_text_after_a_restart_unless_it_is_an_amount_that_the_query_orders(self) -> None:
+        self.check('max(v)', None, ['a9', 'b'], 'b')
+        with self.assertRaisesRegex(UnsupportedError, r'such as "\$9", so .* alphabetically'):
+            self.check('max(v)', None, ['$9'], None)
 
     def test_markers_that_were_read_as_text_need_a_rebuild(self) -> None:
         query = 'SELECT count(v) AS n FROM t'

@@ -99,9 +99,8 @@ class Values(unittest.TestCase):
         for field in 'new', 'user.age':
             self.assertEqual(said.count(f'the field {field} of in is not in the schema file'), 1, said)
 
-    def test_a_key_in_another_letter_case_gets_a_warning_after_ten_unknown_fields(self):
-        rows = ''.join(f'{{"id": 1, "new{n}": 1}}\n' for n in range(10)) + '{"ID": 2}\n'
-        self.assertIn('the keys id and ID', run("FROM 'in'", rows, entry('json', {'id': 'BIGINT'}))[2])
+    def test_a_key_is_read_in_another_letter_case(self):
+        self.assertEqual(run("FROM 'in'", '{"ID": 2}\n', entry('json', {'id': 'BIGINT'})), ([{'id': 2}], 0, ''))
 
     def test_a_decimal_comma_applies_to_the_columns_of_numbers(self):
         listed = entry('csv', {'n': 'BIGINT', 'host': 'VARCHAR'}, delimiter=';', decimal=',')

@@ -1,9 +1,7 @@
 """A rare spelling neither changes a value without a warning, nor costs its column its type."""
 
-import io
 import json
 import unittest
-from contextlib import redirect_stderr
 from datetime import date
 from unittest import mock
 
@@ -38,14 +36,13 @@ class Spellings(unittest.TestCase):
                 self.assertEqual(column(rebuilt(f'SELECT g, {wrapper} AS r FROM t', [first], [second])), expected)
 
     @mock.patch.object(ResultReaders, 'formats', return_value=[TYPED])
-    def test_a_job_of_1_0_0_that_cannot_be_rebuilt_still_casts_a_quoted_number_and_warns(self, _):
+    def test_a_job_of_1_0_0_that_cannot_be_rebuilt_rejects_a_number_that_would_lose_its_spelling(self, _):
         late = [{'price': '19.90'}]
         with self.assertRaises(NarrowTypesError):
             Task('FROM t', [{'price': 2.5}]).send(late)
         task = Task('FROM t', [{'price': 2.5}]).without_text()
-        with redirect_stderr(io.StringIO()) as stderr:
-            self.assertEqual(task.send(late).results, [("{'price': 19.9}", 1)])
-        self.assertIn('"19.90" loses its spelling', stderr.getvalue())
+        task.send([*late, {'price': '1.5'}])
+        self.assertEqual((task.results, task.failed), ([("{'price': 1.5}", 1)], 1))
         task.can_rebuild = True
         with self.assertRaises(NarrowTypesError):
             task.restart().send(late)
@@ -63,12 +60,12 @@ class Spellings(unittest.TestCase):
             rows, _ = run('SELECT min(day) FROM FILE', quoted_file(2100, last), types=types)
             self.assertEqual(rows, [(' 2026-03-02',)])
 
-    def test_grouping_a_plus_sign_away_gets_a_warning_unless_the_type_is_declared(self):
-        query = 'SELECT code, count(*) FROM FILE GROUP BY code'
-        for count, types in (3, {}), (3000, {}), (3, {'code': 'BIGINT'}):
-            rows, stderr = run(query, 'code,note\n' + f'49,{"x" * 100}\n' * count + '+49,y\n', types=types)
-            self.assertEqual(rows, [(49, count + 1)])
-            self.assertEqual('groups +49 with 49' in stderr, not types)
+    def test_groups_keep_a_plus_sign_unless_the_numbers_are_amounts(self):
+        query = 'SELECT code, count(*) FROM FILE GROUP BY code ORDER BY 2 DESC'
+        rows = f'49,{"x" * 100}\n'
+        self.assertEqual(run(query, f'code,note\n{rows * 3}+49,y\n'), ([('49', 3), ('+49', 1)], ''))
+        self.assertEqual(run(query, f'code,note\n{rows * 3}+49,y\n', types={'code': 'BIGINT'}), ([(49, 4)], ''))
+        self.assertEqual(run(query, f'code,note\n-1,y\n+49,y\n{rows * 3000}+49,y\n'), ([(49, 3002), (-1, 1)], ''))
 
     def test_each_column_of_a_wide_sample_gets_its_own_type(self):
         values = {f'c{n}': ['1', 'x', '2026-03-01'][n % 3] for n in range(600)}

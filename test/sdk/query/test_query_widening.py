@@ -17,8 +17,8 @@ from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.state import ViewState
 from rainstorm.runtime.query.state_conversions import StateConversions
 from rainstorm.sql.api import JSON_LINES, Csv, Plan, Table, View, compile_query, library_version
+from rainstorm.sql.infer.choose import misreadings
 from rainstorm.sql.read.wider_types import common_type
-from rainstorm.sql.uses.orders import OrderUses
 from rainstorm.state.store import IncompatibleStateError
 from wanted_types import wanted_types
 
@@ -125,7 +125,7 @@ class Followed(unittest.TestCase):
         accepted = [kind for kind in ('UBIGINT', 'DOUBLE', 'INTERVAL') if rules._keeps_keys(old, plan_with(kind))]
         self.assertEqual(accepted, ['UBIGINT', 'DOUBLE'])
 
-    @mock.patch.object(OrderUses, 'misread', lambda *_: False)  # as for whole numbers in CSV
+    @mock.patch.object(misreadings._Column, '_is_misordered', lambda *_: False)  # as for whole numbers in CSV
     def test_a_declaration_does_not_convert_an_order(self) -> None:
         task = Task('SELECT max(price) AS top FROM t', None).send(priced(9, 10))
         with self.assertRaisesRegex(NarrowTypesError, "start over with types={'price': 'VARCHAR'} and --restart"):

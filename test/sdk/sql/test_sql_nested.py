@@ -5,7 +5,6 @@ import io
 import json
 import unittest
 
-from query_job import QueryJob
 from rainstorm.sql.api import JSON_LINES, Table, View, compile_query, infer_columns
 from rainstorm.sql.read import new_fields
 
@@ -94,14 +93,6 @@ class NestedJson(unittest.TestCase):
         rows, warnings, _ = self.run_query(f'SELECT [{late}] AS late FROM t', sample)
         self.assertEqual((rows, warnings), ([{'late': [False] * 3}, {'late': [True] * 3}], ''))
 
-    def test_a_nested_text_that_may_be_a_number_or_time_is_compared_with_a_warning(self):
-        sample = '{"o":{"v":null,"fee":"$9","day":"2026-05-04","city":"Oslo"},"l":["$9"]}\n{"o":{"day":"NA"}}\n'
-        paths = {"o['fee']": 'o.fee', 'o.day': 'o.day', 'l[1]': 'l'}
-        for expression, path in paths.items():
-            _, warnings, _ = self.run_query(f"SELECT {expression} > '5' FROM t", sample)
-            self.assertRegex(warnings, f'^{path} of t is text, because .* compares it alphabetically')
-        self.assertEqual(self.run_query("SELECT o.city > 'M', o.v > '5' FROM t", sample)[1], '')
-
     def test_a_new_field_is_reported_if_the_query_reads_its_object_as_json(self):
         reads = "o->>'f0'", "o->'f1'", "json_extract_string(o.u, '$.f2')", 'o::VARCHAR', 'o.u.n'
         for n, read in enumerate(reads):
@@ -109,14 +100,6 @@ class NestedJson(unittest.TestCase):
             later = f'{{"o":{{"f{n}":1,"u":{{"f{n}":1}}}}}}\n'
             _, _, printed = self.run_query(f'SELECT ({read}) IS NULL FROM t', '{"o":{"u":{"n":1}}}\n', later)
             self.assertEqual(f'lack the field o.u.f{n} of t' in printed, read != 'o.u.n', read)
-
-    def test_the_remedy_for_a_new_field_names_its_table_by_the_alias(self):
-        new_fields._reported.clear()
-        job = QueryJob("FROM 'data/in.jsonl'", {})
-        with contextlib.redirect_stderr(io.StringIO()) as text:
-            job.send(['{"id":1}'])
-            job.send(['{"id":2,"car":"vw"}'])
-        self.assertIn('such as in.car=VARCHAR', text.getvalue())
 
     def test_any_depth_can_be_planned(self):
         for opening, closing in (('{"a":', '}'), ('[{"a":', '}]')):

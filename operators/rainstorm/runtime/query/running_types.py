@@ -63,7 +63,7 @@ class RunningTypes:
             can_rebuild=self._context.can_rebuild,
             has_sent=self._state.has_sent,
             never_rebuilds=has_appended or self._context.never_rebuilds,
-            can_add_fields=may_grow and self._context.can_rebuild and not is_followed,
+            can_add_fields=may_grow and self._context.can_rebuild,
             can_forget_rows=not schema.has_old_rows,
         )
 

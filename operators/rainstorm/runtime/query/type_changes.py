@@ -12,7 +12,6 @@ from ..._errors import NarrowTypesError, UnsupportedError
 from ..._warnings import warn
 from ...graph.query import OPTIONS
 from ...sql.api import (
-    CAST_COMMA,
     FILLED,
     FIRST_VALUE,
     LABELS_REQUEST,
@@ -69,8 +68,6 @@ class TypeChanges:
             return marked(action.paths, REFUSED)
         if isinstance(action, Convert):
             self._convert(side, table, choice, action.changes)
-            if choice.cause == CAST_COMMA:
-                warn(choice.problem, f"{choice.problem}; to keep them as written, use csv(..., decimal := '.')")
             return {}
         if isinstance(action, Fail):
             if all(change.request or is_last_resort(change) for change in choice.changes):

@@ -9,6 +9,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 
 from ..._dataclass import replace
+from ...formats.data_types import format_type
 from ...graph.graph import reachable
 from ...graph.nodes import Source
 from ...graph.query import MESSAGES, ROWS, Query
@@ -26,7 +27,6 @@ from ...sql.api import (
     TypeCheck,
     as_column,
     closing_bounds,
-    outline_of,
 )
 from ..chunk import FOREVER
 from ..context import UnsupportedError
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from ...formats.data_types import DataType
-    from ...sql.api import Absorbed, Horizon, Plan
+    from ...sql.api import Absorbed, Horizon, Plan, RunningTable
     from ..context import Context
     from .originals import Describe
 
@@ -144,8 +144,10 @@ class ViewFeeder(TypedTables):
         def absorb(check: TypeCheck) -> Absorbed:
             spelled = [self.spelled(side, block, check.table) for block in blocks]
             self.state.view.late_rule = self._late_rule(side)
-            spellings = self._spellings_of(side, layout)
-            check.filled = spellings.filled_paths(blocks) if spellings else ()
+            spellings = self._spellings_of(side, layout, check.table)
+            if spellings:
+                spelled, check.ambiguous = spellings.respelled(spelled)
+                check.filled = spellings.filled_paths()
             try:
                 absorbed = self.state.view.absorb(
                     table.name, spelled, layout, self._split, is_ordered, repairs, may_reorder, check, horizon
@@ -162,8 +164,8 @@ class ViewFeeder(TypedTables):
                 assert self.node.expansion is not None
                 views = self.node.expansion.readers_of(table.name)
                 raise engine_failure(self.context.graph, self.node, views, error.cause) or error from None
-            if spellings and not check.is_stopped:
-                spellings.check(blocks, check.with_nulls)
+            if spellings:
+                spellings.suspect(check.with_nulls)
             return absorbed
 
         absorbed = self.widening(side, absorb, given)
@@ -186,16 +188,18 @@ class ViewFeeder(TypedTables):
             self.context.late[self.node] += absorbed.late
         return [(index, RowError(message)) for index, message in absorbed.rejected]
 
-    def _spellings_of(self, side: int, layout: Format) -> KeySpellings | None:
+    def _spellings_of(self, side: int, layout: Format, table: RunningTable) -> KeySpellings | None:
         """None unless the rows are JSON whose keys no schema of the source fixes."""
         schema = self.state.binding.schemas[side]
         has_free_keys = schema.columns is None or schema.is_inferred or self.node.tables[side].listed_format == 'json'
         if not (has_free_keys and layout in (JSON_LINES, CHANGES, RELAYED_CHANGES)):
             return None
-        spec = self._spec(side)
-        if side not in self._key_spellings or self._key_spellings[side].columns != spec.columns:
-            named = outline_of(self.node.text).column_names
-            self._key_spellings[side] = KeySpellings(spec.name, spec.columns, named, schema.form != ROWS)
+        columns = dict(table.spec.columns)
+        for name, column in table.types.columns.items():
+            if column.has_named_members and name in columns:
+                columns[name] = format_type(table.known_type(name))
+        if side not in self._key_spellings or self._key_spellings[side].columns != columns:
+            self._key_spellings[side] = KeySpellings(self.node.text, columns, schema.form != ROWS)
         return self._key_spellings[side]
 
     def _wrong_clocks(self, side: int) -> WrongClocks:

@@ -86,7 +86,7 @@ class BoundQuery:
         for name, table in self.tables.items():
             self._declare(name, table)
 
-        self.query.node, self.warnings = with_mixed_values(Trees(database, self.syntax), self.index, self.tables)
+        self.query.node = with_mixed_values(Trees(database, self.syntax), self.index, self.tables)
         self.query.node = with_filenames(self.syntax, self.query, self.tables)
         spell_view_times(database, self.syntax, self.query)
         views = {cte: tables[name] for cte, name in self.query.script.followed_views.items() if name in tables}

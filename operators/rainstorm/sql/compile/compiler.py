@@ -38,7 +38,6 @@ from .builder import Builder
 from .clock import check_no_marker
 from .clock_calls import CLOCK_WORDS, MARKER, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
-from .doubts import cast_warnings, list_warnings, text_order_warnings
 from .exchanges import decide_exchanges
 from .first_arrivals import remove_fences, with_fences
 from .folded_columns import folded_columns
@@ -129,10 +128,6 @@ def _compile_query(
 def _complete(plan: Plan, compiler: _Compiler, watched: Collection[str]) -> None:
     """Adds the warnings about types, and how to read each table. New fields are reported for the `watched` tables."""
     plan.meanings = json_meanings(plan.columns)
-    plan.warnings += compiler.warnings
-    plan.warnings += list_warnings(compiler.tables, plan)
-    plan.warnings += text_order_warnings(compiler.index, compiler.tables, plan)
-    plan.warnings += cast_warnings(compiler.index, compiler.tables)
     plan.warnings += zero_index_warnings(compiler.index, compiler.tables)
     for spec in plan.inputs:
         table = compiler.tables[spec.name]

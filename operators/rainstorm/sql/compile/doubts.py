@@ -1,8 +1,8 @@
-"""Warns where a query may misread a column that was inferred as text.
+"""Describes the columns that were inferred as text, and that a query may misread.
 
 A *doubt* is a column or a nested field that the sample left as text, although it may mean numbers or times.
 `Table.doubts` maps it to an example value, such as `1,200`, or to '' if the sample had none. Sorting such a column puts
-10 before 9, and a cast may take `05/01/26` for the wrong day. Neither fails, so both get a warning with a remedy.
+10 before 9, and a cast may take `05/01/26` for the wrong day. `infer/choose/misreadings.py` refuses both.
 """
 
 from __future__ import annotations
@@ -11,23 +11,25 @@ import json
 import re
 from collections.abc import Iterator, Mapping
 
-from ..._dataclass import replace
-from ...formats.data_types import parse_type
 from ..duckdb.syntax import Tree, member_name, walk
 from ..duckdb.text import distinct_names
-from ..plan import Plan, Table
-from ..read.members import PATH_SEPARATOR, column_of_path, type_at_path
-from ..read.ordered_values import NUMBER_KINDS
+from ..plan import Table
+from ..read.members import PATH_SEPARATOR
 from ..read.spellings import AMBIGUOUS
-from ..uses.column_uses import Uses
-from ..uses.orders import correctable_nodes, sorted_results
-from ..uses.query_index import QueryIndex, index_of
-from .mixed_rewrites import corrected_positions
-from .references import input_name
 
 _SHORT_DATE = r'\d\d?([/.-])\d\d?\1\d\d'  # 05/01/26
 _DECIMAL_COMMA = r'-?\d+,\d\d?'  # 12,50
 _THOUSANDS_COMMA = r'\d,\d{3}\b'  # 1,200
+# $5, 12%, 1,200.50, 1.200 and 1 200
+_LOCAL_AMOUNT = (
+    r'\s*[(\-−]?(?:[$€£¥].*|.*[$€£¥%]|'
+    r"\d[\d.]*[,'’]\d[\d.,'’]*|[1-9]\d{0,2}(?:\.\d{3}){1,2}|[1-9]\d{0,2}(?:\s\d{3})+)\)?\s*"
+)
+# 31.01.2026, 1/31/26, 31-01-26, 1 Mar 2026 and March 1, 2026
+_LOCAL_DATE = (
+    r'\d\d?[/.-]\d\d?[/.-]\d{4}|\d\d?/\d\d?/\d\d|\d\d[.-]\d\d[.-]\d\d(?![\d.])'
+    r'|\d\d?\.?[ -][^\W\d]{3,9}\.?[ -]\d\d|[^\W\d]{3,9}\.? \d\d?,? \d{4}'
+)
 # Stands for the example of a column that has widened to text. The job that saw the value has ended.
 LATER_VALUE = '(a value after the sample)'
 
@@ -69,69 +71,20 @@ def _is_ambiguous(table: Table, column: str) -> bool:
     return column in table.spelling.get('ambiguous', ()) and bool(re.fullmatch(AMBIGUOUS, table.doubts[column]))
 
 
-def cast_warnings(query: QueryIndex, tables: Mapping[str, Table]) -> list[str]:
-    """Warns about casts of ambiguous numbers and dates. Columns are matched by name, in any scope."""
-    warnings = []
-    for name, column, spelled in _doubts(tables):
-        table = tables[name]
-        example = table.doubts[column]
-        has_two_readings = _is_ambiguous(table, column) or re.match(_SHORT_DATE, example)
-        if has_two_readings and Uses(query, (spelled,)).is_cast:
-            problem = f'{explain_doubt(name, column, example)}, which a cast may misread'
-            warnings.append(f'{problem}. {remedy_for(table, column)}')
-    return warnings
+def has_two_readings(table: Table, column: str) -> bool:
+    """Whether a cast would succeed, but perhaps with the wrong meaning."""
+    return _is_ambiguous(table, column) or bool(re.match(_SHORT_DATE, table.doubts[column]))
 
 
-def list_warnings(tables: Mapping[str, Table], plan: Plan) -> Iterator[str]:
-    for name, table in tables.items():
-        for column in table.lists:
-            if column not in plan.used[name]:
-                continue
-            if column in table.comma_numbers:
-                reading = "decimals; if they are lists, read the file with csv(..., decimal := '.')"
-            else:
-                reading = "text; if they are decimals, read the file with csv(..., decimal := ',')"
-            yield f'values such as 2,4 in {column} of {name} are read as {reading}'
+def is_local_format(example: str) -> bool:
+    """Whether it is an amount or a date as people write them, whose text has another order than its value."""
+    return bool(re.fullmatch(_LOCAL_AMOUNT, example) or re.match(_LOCAL_DATE, example))
 
 
 def doubts_in(tree: Tree | list[Tree], tables: Mapping[str, Table]) -> list[tuple[str, str]]:
     """The table and column of each doubt that an expression names."""
     names = set(map(member_name, walk(tree)))
     return [(name, column) for name, column, spelled in _doubts(tables) if spelled in names]
-
-
-def text_order_warnings(query: QueryIndex, tables: Mapping[str, Table], plan: Plan) -> Iterator[str]:
-    """Warns about doubts that the query orders. It skips those without values, which may still get another type."""
-    for number, (name, table) in enumerate(tables.items()):
-        doubts = {path: example for path, example in table.doubts.items() if example}
-        yield from _order_warnings(query, input_name(number), name, replace(table, doubts=doubts), plan)
-
-
-def late_order_warnings(sql: str, name: str, table: Table, plan: Plan) -> list[str]:
-    """`text_order_warnings` for a running query, once columns without values have got some and stayed text."""
-    return list(_order_warnings(index_of(sql), name, name, table, plan))
-
-
-def _order_warnings(query: QueryIndex, name_in_query: str, name: str, table: Table, plan: Plan) -> Iterator[str]:
-    for _, key, spelled in _doubts({name: table}):
-        column = column_of_path(key)
-        if column not in plan.used[name] or corrected_positions(query, name_in_query, table, key):
-            continue
-        column_type = parse_type(table.columns[column])
-        path = (spelled,) if key == column else tuple(key.split(PATH_SEPARATOR))
-        if type_at_path(column_type, path[1:]) is None:
-            continue  # the column has been given a type without this member
-        if _is_alphabetical(Uses(query, path, column_type, name_in_query), table.ordered.get(key, ''), plan):
-            problem = f'{explain_doubt(name, key, table.doubts[key])}, and the query compares it alphabetically'
-            yield f'{problem}. {remedy_for(table, key)} Declare VARCHAR to keep the text.'
-
-
-def _is_alphabetical(uses: Uses, kind: str, plan: Plan) -> bool:
-    """Whether the query orders the values as text. The mixed order has its own warning (`mixed_rewrites.py`)."""
-    if uses.order.is_ordered:
-        return not (kind in NUMBER_KINDS and correctable_nodes(uses.flow, kind))
-    results = sorted_results(uses.query.queries[0], list(plan.columns))
-    return any(plan.columns[name] == 'string' and name.lower() in uses.flow.names for name in results)
 
 
 def _doubts(tables: Mapping[str, Table]) -> Iterator[tuple[str, str, str]]:

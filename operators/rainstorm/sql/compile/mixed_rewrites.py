@@ -46,13 +46,11 @@ _SEARCH_PATTERN = lazy_pattern(r'%[^"\\]*%')
 Rewrite = Callable[[Trees, Tree, Tree], Tree]
 
 
-def with_mixed_values(trees: Trees, index: QueryIndex, tables: Mapping[str, Table]) -> tuple[Tree, list[str]]:
-    """Returns the rewritten query, and warnings about it."""
+def with_mixed_values(trees: Trees, index: QueryIndex, tables: Mapping[str, Table]) -> Tree:
     (query,) = index.queries
     rewrites: dict[int, Rewrite] = {}  # by the id of the node
     number_flows: list[NamedFlow] = []  # one node may sort by several such columns
-    warnings = []
-    for number, (name, table) in enumerate(tables.items()):
+    for number, table in enumerate(tables.values()):
         for path, kind in _mixed_paths(table).items():
             flow = Uses(index, path, parse_type(table.columns[path[0]]), input_name(number)).flow
             nodes = correctable_nodes(flow, kind)
@@ -63,16 +61,12 @@ def with_mixed_values(trees: Trees, index: QueryIndex, tables: Mapping[str, Tabl
             elif nodes or positions:
                 number_flows.append(flow)
                 rewrites.update(dict.fromkeys(map(id, nodes), partial(_by_value, number_flows)))
-                warnings.append(
-                    f'{".".join(path)} of {name} has numbers beside words, which count as larger than any number. '
-                    'To leave the words out, use try_cast(). To compare all values as text, declare VARCHAR.'
-                )
         json_paths = _inferred_paths(table, 'json')
         searches = list(filter(_is_search, index.nodes)) if json_paths else []
         for path in json_paths if searches else ():
             flow = Uses(index, path, parse_type(table.columns[path[0]]), input_name(number)).flow
             rewrites.update({id(node): _unescaped for node in searches if flow.carries(arguments(node)[0])})
-    return (_rewritten(trees, query, rewrites) if rewrites else query), warnings
+    return _rewritten(trees, query, rewrites) if rewrites else query
 
 
 def _inferred_paths(table: Table, kind: str) -> list[Path]:

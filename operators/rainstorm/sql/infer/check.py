@@ -6,21 +6,21 @@ then `is_stopped`, the caller acts on its `choice`, and tries the batch again wi
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 
 from ..._dataclass import replace
 from ..._warnings import warn
 from ..duckdb.database import Database
-from ..duckdb.errors import DataError
+from ..duckdb.errors import DataError, SqlError
 from ..plan import Input
 from ..read.conversion import Path
 from ..read.empty_columns import first_value_conditions
 from ..read.input_formats import Blocks, Format
-from ..read.new_fields import warn_of_fields, warn_of_new_fields
+from ..read.new_fields import lost_field_problem, new_fields, warn_of_unlisted_fields
 from ..read.watched_values import null_conditions, strict_conditions, watches
 from .choose.choose import choose_for_batch
 from .profile.batch import ALL_PROBES, Probe, profile
-from .profile.fields import is_open, unknown_fields
+from .profile.fields import is_open, rows_with_lost_fields, unknown_fields
 from .profile.mixed import mixed_conditions
 from .profile.raw_batch import RawBatch, Staged
 from .profiles import DOCUMENT, FILLED, MARKER, WORD, Profiles, having, marked, merge
@@ -36,7 +36,8 @@ class TypeCheck:
         rejected: The problems of the staged rows that fit their types, but must be left out.
         has_overwritten_input: Whether `review` has used the database's input files to read a column again.
         filled: The columns and struct members in which the caller expects no null.
-        with_nulls: Those of them that have one in the batch.
+        with_nulls: Those of them that have one in the batch. The check then stops.
+        ambiguous: The problem of each line of JSON that the caller wants rejected.
     """
 
     def __init__(self, table: RunningTable, as_written: Collection[str] = ()) -> None:
@@ -49,6 +50,8 @@ class TypeCheck:
         self.has_overwritten_input = False
         self.filled: Collection[Path] = ()
         self.with_nulls: list[Path] = []
+        self.ambiguous: Mapping[bytes, str] = {}
+        self._may_lose_fields = False
 
     def conditions(self, input_format: Format) -> list[str]:
         """A typed row that meets one of these needs the lenient query."""
@@ -70,20 +73,43 @@ class TypeCheck:
         probes: Collection[Probe] = ALL_PROBES,
         staged: Staged | None = None,
     ) -> bool:
-        """Whether the batch can be absorbed as it has been read. Raises SqlError if no type would be correct."""
-        if unknown_fields in probes and not is_open(self.table):
-            warn_of_new_fields(database, self.table.spec, input_format, self.table.alias)
-        batch = RawBatch(database, blocks, input_format, self.table, staged)
+        """Whether the batch can be absorbed as it has been read. Raises SqlError if no type would be correct.
+
+        Rows can be rejected only if they have been `staged`.
+        """
+        table = self.table
+        if self.with_nulls:
+            self.is_stopped = True
+            return False
+        if unknown_fields in probes and not is_open(table):
+            if table.spec.is_closed or not table.types.is_sampled:
+                warn_of_unlisted_fields(database, table.spec, input_format)
+            else:
+                self._may_lose_fields = bool(new_fields(database, table.spec, input_format, limit=1))
+        batch = RawBatch(database, blocks, input_format, table, staged)
         can_absorb = self.judge(profile(batch, probes))
+        if can_absorb and self._may_lose_fields:
+            self._reject_lost_fields(batch)
+        if can_absorb and self.ambiguous:
+            lines = enumerate(batch.lines())
+            self.rejected.update({row: self.ambiguous[line] for row, line in lines if line in self.ambiguous})
         self.has_overwritten_input = batch.was_read
-        return can_absorb
+        return can_absorb and (staged is not None or not self.rejected)
+
+    def _reject_lost_fields(self, batch: RawBatch) -> None:
+        spec = self.table.spec
+        for row, path in rows_with_lost_fields(batch).items():
+            problem = lost_field_problem(spec, path, self.table.alias)
+            if spec.changing:  # a rejected change would delete its row, and cannot be retried
+                raise SqlError(problem)
+            self.rejected[row] = problem
 
     def judge(self, findings: Iterable[Profiles]) -> bool:
         for found in findings:
             choice = choose_for_batch(replace(self.table, profiles=merge(found, self.table.profiles)))
             for topic, message in choice.warnings.items():
                 warn(topic, message)
-            warn_of_fields(self.table.spec, choice.unread_fields, self.table.alias)
+            self._may_lose_fields |= bool(choice.unread_fields)
             if choice.refusal is not None:
                 raise choice.refusal
             lasting = [marked(dict(having(found, kind)), kind) for kind in (DOCUMENT, WORD)]

@@ -7,7 +7,7 @@
 | `TIME_AS_COUNT` | read Avro's times as integers | those are their alternative |
 | `decimals_as_doubles` | read a step's `Decimal` as a double | it still is if a later step would fail on a `Decimal` |
 | `casts_freely` | took any spelling that DuckDB casts | its jobs still do, and are not checked for mixed values |
-| `casts_quoted` | read JSON's "3.10" as 3.1 for a typed sink | its jobs do if they cannot be rebuilt, and warn |
+| `casts_quoted` | read JSON's "3.10" as 3.1 for a typed sink | its jobs reject that row if they cannot be rebuilt |
 | `guessed_in_first_release` | did not store which types were guesses | all sampled ones count as such |
 | `unchecked_numbers` | cast a folder's Parquet files to the types of the first | those numbers count as guesses |
 | `unwatched_columns` | did not watch for spellings such as +7 | its state never becomes text |

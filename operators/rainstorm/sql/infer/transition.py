@@ -19,7 +19,7 @@ from ..meaning import LABELS_REQUEST
 from ..plan import Plan
 from ..read.members import paths_to, with_members
 from ..read.postgres_values import ALL_PLACES, FEWER_PLACES
-from .choose.empty_paths import order_warnings
+from .choose.empty_paths import orders_text
 from .column_types import Candidate
 from .profiles import BEYOND_MEANING, FIRST_VALUE, NESTED, NUMBER
 from .question import planned_types
@@ -125,7 +125,7 @@ def _from_nulls(table: RunningTable, choice: Choice, plan: Plan, state: Conversi
         return Convert(choice.changes)
     results = zip(table.query.plan.columns.values(), plan.columns.values())
     shows_text = any(old != new and 'string' in old for old, new in results)
-    if table.abilities.can_rebuild or shows_text or order_warnings(table, dict.fromkeys(choice.paths, '')):
+    if table.abilities.can_rebuild or shows_text or any(orders_text(table, key) for key in choice.paths):
         return None
     return Keep(choice.paths)  # (5)
 

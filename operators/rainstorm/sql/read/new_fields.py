@@ -1,4 +1,4 @@
-"""Finds the fields of a batch that the table's first rows lacked, and warns that the results lack them too.
+"""Finds the fields of a batch that the table's first rows lacked, and that the results would lack too.
 
 This matters only if the results would show such a field, as with `SELECT *`. To find that out, the compiler tries the
 query on a `widened` table. If the extra field shows, it puts the table's `known_fields` into the plan.
@@ -7,7 +7,6 @@ query on a `widened` table. If the extra field shows, it puts the table's `known
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Sequence
 
 from ..._warnings import warn
 from ...formats.data_types import parse_type
@@ -42,24 +41,37 @@ def _with_probe(data_type: DataType) -> DataType:
     return (*data_type[:-1], _with_probe(data_type[-1])) if data_type[0] in ('list', 'map') else data_type
 
 
-def warn_of_new_fields(database: Database, spec: Input, input_format: Format, alias: str) -> None:
-    """Call this while the batch is in the database's input files."""
-    if len(_reported) < REPORTED_MAX:
-        warn_of_fields(spec, new_fields(database, spec, input_format, 2 * REPORTED_MAX), alias)
-
-
-def warn_of_fields(spec: Input, paths: Iterable[Sequence[str]], alias: str) -> None:
-    """`alias` is a short name for the table in a declaration, or empty."""
-    for path in paths:
+def warn_of_unlisted_fields(database: Database, spec: Input, input_format: Format) -> None:
+    """For a table whose columns a schema has listed. Call this while the batch is in the database's input files."""
+    for path in new_fields(database, spec, input_format, 2 * REPORTED_MAX) if len(_reported) < REPORTED_MAX else ():
         field = f'{".".join(path)} of {spec.name}'
-        remedy = f'{path[0]}=JSON' if len(path) > 1 else f'{alias or spec.name}.{path[0]}=VARCHAR'
         if len(_reported) < REPORTED_MAX:
             _reported.add(field)
-            unsampled = (
-                f'the results lack the field {field}, because its first rows did not have it. '
-                f'To read it, declare a type such as {remedy}'
-            )
-            warn(f'new field {field}', unlisted_field(field) if spec.is_closed else unsampled)
+            added = f'the results lack the field {field}, which its schema has gained; to read it, use --restart'
+            warn(f'new field {field}', unlisted_field(field) if spec.is_closed else added)
+
+
+def lost_field(value: object, data_type: DataType) -> Path | None:
+    """The path of the first field of a JSON value that its type lacks, and that is not null."""
+    if data_type[0] == 'struct' and isinstance(value, dict):
+        for name, member in value.items():
+            if name not in data_type[1] and member is not None:
+                return (name,)
+            if name in data_type[1] and (path := lost_field(member, data_type[1][name])):
+                return (name, *path)
+    elif data_type[0] in ('list', 'map') and isinstance(value, (list, dict)):
+        items = value.values() if isinstance(value, dict) else value
+        return next(filter(None, (lost_field(item, data_type[-1]) for item in items)), None)
+    return None
+
+
+def lost_field_problem(spec: Input, path: Path, alias: str) -> str:
+    """`alias` is a short name for the table in a declaration, or empty."""
+    declaration = f'{path[0]}=JSON' if len(path) > 1 else f'{alias or spec.name}.{path[0]}=VARCHAR'
+    return (
+        f'the results would lack the field {".".join(path)}, because the first rows of {spec.name} did not have it; '
+        f'declare a type such as {declaration} to read it, or list the columns in the query'
+    )
 
 
 def unlisted_field(field: str) -> str:

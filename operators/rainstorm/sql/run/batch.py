@@ -84,6 +84,8 @@ class Batch:
         staged = Staged(is_lenient, self._rejections, self._odd_columns, triggered)
         if not check.review(database, self._staged_blocks, self._format, staged=staged):
             return
+        if check.rejected and not is_lenient:
+            self._stage(self._staged_blocks)  # only this query keeps the order of the rows
         self._problems = {n: rejection.message(spec) for n, rejection in self._rejections.items()}
         self._reject_problems(check.rejected)
 

@@ -9,7 +9,7 @@ The answer can refuse a query, so this leaves out every use in which the name ma
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from ..duckdb.syntax import Tree, arguments, constant_of, ctes_of, member_name, order_keys, walk
@@ -22,6 +22,7 @@ from .operands import (
     grouping_keys,
     is_inequality,
     operands_of,
+    order_items,
     ordered_arguments,
     select_lists,
     sort_keys,
@@ -31,6 +32,7 @@ _DATE = r'\d{4}(-\d\d){0,2}'  # or its beginning, such as 2026-03
 # For each kind of times, the constants that compare with them alike as text and as times.
 _BOUNDS_FOR_TEXT = {ISO_TIMES: rf'{_DATE}(T[\d:.]+Z?)?', SPACED_TIMES: rf'{_DATE}( [\d:.]+)?'}
 EXTREMES = ('min', 'max', 'arg_min', 'arg_max', 'argmin', 'argmax', 'min_by', 'max_by')
+_LARGEST = ('max', 'arg_max', 'argmax', 'max_by', 'greatest')
 _RETURNING_SORT_KEY = ('mode', 'quantile_disc', 'percentile_disc')  # as in `mode() WITHIN GROUP (ORDER BY v)`
 _CONSTRUCTORS = ('list_value', 'list', 'array_agg', 'struct_pack', 'row')
 _LOWER = 'lower'
@@ -51,6 +53,7 @@ class OrderUses(NamedTuple):
     is_ordered: bool = False  # it sorts or compares them at all, if only as labels or to break ties
     # The kinds that text compares correctly with each other, so that only the place of the other values is in doubt.
     tolerated_kinds: frozenset[str] = frozenset()
+    words_win: bool = False  # a word that sorts last would displace a value, as in max(v) or `v > '30'`
     is_indirect: bool = False  # it sorts a set operation, or a star by position
 
     def misread(self, kind: str) -> bool:
@@ -99,6 +102,7 @@ def order_uses(flow: NamedFlow) -> OrderUses:
         null_wins=all(_picks_default(node, flow.query.queries[0]) for node in ordering),
         is_ordered=any(_orders(node, flow) for node in flow.certain_nodes),
         tolerated_kinds=frozenset(tolerated),
+        words_win=any(_prefers_last(node, flow) for node in ordering) and not _tests_words(flow),
         is_indirect=any('setop_type' in node or _has_unknown_positions(node) for node in ordering),
     )
 
@@ -210,6 +214,31 @@ def _picks(node: Tree, flow: NamedFlow) -> bool:
     return any(map(flow.carries, ordered_arguments(node) + _deciding_keys(node)))
 
 
+def _prefers_last(node: Tree, flow: NamedFlow) -> bool:
+    """Whether a node keeps what sorts last. One that pivots chooses its own rows, and may be meant to give a word."""
+    if is_inequality(node):
+        return {side for side, _ in _bounds(node, flow)} == {_LOWER} or _compares_two(node, flow)
+    if any(map(flow.carries, _deciding_keys(node))):
+        return any(order['type'] == 'DESCENDING' for order in order_items(node)[:1])
+    return called_name(node) in _LARGEST and not _pivots(node, flow)
+
+
+def _compares_two(node: Tree, flow: NamedFlow) -> bool:
+    has_two = node['class'] == 'COMPARISON' and flow.carries(node['left']) and flow.carries(node['right'])
+    return has_two and not _forms_pairs(node, flow)
+
+
+def _tests_words(flow: NamedFlow) -> bool:
+    """Whether the query may leave out the words itself, as with `v <> 'ERR'`, or has an upper bound for them."""
+    conditions = {id(part) for node in flow.nodes for part in walk(node.get('where_clause') or [])}
+    for reader in flow.readers():
+        is_bound = is_inequality(reader) and {side for side, _ in _bounds(reader, flow)} != {_UPPER}
+        is_test = id(reader) in conditions and not (is_bound or 'NULL' in reader.get('type', ''))
+        if is_test or called_name(reader) == 'nullif':
+            return True
+    return False
+
+
 def _picks_default(node: Tree, query: Tree) -> bool:
     """Whether it is min() or max() over a whole table, with a default for null that beats every number."""
     if called_name(node) not in ('min', 'max') or node not in query.get('select_list', ()):
@@ -260,15 +289,6 @@ def star_sort_positions(node: Tree, table: str) -> list[object]:
     if first.get('class') != 'STAR' or is_altered or node['from_table'].get('table_name') != table:
         return []
     return list(map(constant_of, order_keys(node)))
-
-
-def sorted_results(query: Tree, results: Sequence[str]) -> list[str]:
-    """Those of a query's result columns by which it sorts without naming them, with ALL or a position."""
-    keys = order_keys(query)
-    if any(key['class'] == 'STAR' for key in keys):
-        return list(results)
-    positions = list(map(constant_of, keys))
-    return [name for position, name in enumerate(results, 1) if position in positions]
 
 
 def _only_orders(reader: Tree, flow: NamedFlow) -> bool:

@@ -21,7 +21,7 @@ from ..policies import has_money
 from ..question import Picks, Question, Verdict, planned_types
 from .candidates import RULES
 from .columns import with_changes, with_pick
-from .commas import with_comma_numbers
+from .commas import undecided_list, with_comma_numbers
 from .misreadings import misreading_of_changes, misreading_of_sample
 from .numbers_in_text import ordered_texts
 
@@ -72,6 +72,7 @@ class Accepts:
             verdict = self(picks)
             if plan := verdict.plan:
                 error = self._mixes_with_text(picks, plan) or misreading_of_sample(self._question, plan)
+                error = error or undecided_list(self._question, verdict, self._compiles)
                 verdict = verdict._replace(error=error or (self._question.reader_error(plan) if with_readers else None))
             self._judged[picks, with_readers] = verdict
         return self._judged[picks, with_readers]
@@ -80,6 +81,9 @@ class Accepts:
         """Whether it compiles with these in place of its own."""
         types = [table.types for table in self._question.tables]
         return _tried(partial(self._question.compile, types), inputs)
+
+    def _compiles(self, inputs: Mapping[str, Table]) -> bool:
+        return self.with_inputs(inputs).error is None
 
     def final_inputs(self) -> Mapping[str, Table]:
         """Those of the verdict, without compiling if no column can have a stand-in. Raises SqlError."""

@@ -58,8 +58,7 @@ RULES = (
         for_batch={
             kinds.MISFIT: widening.holding_misfits,
             kinds.ODD: widening.holding_odd_values,
-            kinds.SIGNED_KEY: widening.warning_of_signs,
-            kinds.RESPELLED: widening.warning_of_respelling,
+            kinds.RESPELLED: widening.without_respelled_numbers,
         },
     ),
     Rule(

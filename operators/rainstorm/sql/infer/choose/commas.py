@@ -1,13 +1,13 @@
 """The rule for CSV values such as `2,4`, which are numbers with a decimal comma, or lists.
 
 Where the file does not show which, the query decides. Such a column (`Table.lists`) stays text if the query only copies
-it, or is invalid with a number. Any other use makes it a number, so a use that is not recognized never compares numbers
-as text.
+it, or is invalid with a number. It is a number if the query casts it to one, or is invalid with text. Any other
+query is refused.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 
 from ...._dataclass import replace
 from ....formats.data_types import parse_type
@@ -19,7 +19,7 @@ from ...uses.column_uses import Uses
 from ...uses.query_index import index_of
 from ..column_types import DECIMAL_COMMA, Candidate, TableTypes
 from ..profiles import AMBIGUOUS, CAST_COMMA, COMMA, COMMA_IN_TEXT, Reading, having
-from ..question import StandIn
+from ..question import Question, StandIn, Verdict, planned_types
 from ..running import Choice, RunningTable
 
 
@@ -56,6 +56,24 @@ def lists_as_text(inputs: Mapping[str, Table], error: SqlError) -> Iterator[Stan
     for name, column in sorted(numbers, key=lambda number: number[1].lower() not in error.names):
         as_text = _read_as(inputs[name], column, 'string', has_commas=False)
         yield StandIn({**inputs, name: as_text}, lambda other: other.identity != error.identity)
+
+
+def undecided_list(
+    question: Question, verdict: Verdict, compiles: Callable[[Mapping[str, Table]], bool]
+) -> SqlError | None:
+    """The error for a query that gives one result with numbers, and another with lists. A decimal point decides."""
+    inputs = verdict.inputs
+    for name, types in zip((table.name for table in question.tables), verdict.types):
+        for column in inputs[name].comma_numbers if COMMAS_OR_LISTS in types.commas.values() else ():
+            is_open = types.commas[column] == COMMAS_OR_LISTS and column in planned_types(verdict.plan, name)
+            if not is_open or Uses(index_of(question.sql), (column,)).is_cast_to_number:
+                continue
+            if compiles({**inputs, name: _read_as(inputs[name], column, 'string', has_commas=False)}):
+                return SqlError(
+                    f'{column} of {name} has values such as 2,4, which may be decimals or lists.\n'
+                    "Say which, with csv(..., decimal := ',') or decimal := '.'."
+                )
+    return None
 
 
 def _read_as(table: Table, column: str, kind: str, has_commas: bool) -> Table:

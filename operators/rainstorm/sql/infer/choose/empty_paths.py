@@ -12,7 +12,6 @@ from functools import partial
 
 from ...._dataclass import replace
 from ....formats.data_types import format_type, parse_type
-from ...compile.doubts import late_order_warnings
 from ...duckdb.errors import BindError, SqlError, is_about_text
 from ...plan import Table
 from ...read.empty_columns import NULL, filled, member_type, null_paths
@@ -23,6 +22,7 @@ from ..question import StandIn
 from ..running import Choice, RunningTable
 from .commas import comma_candidate, is_last_resort
 from .fields import shown_type
+from .misreadings import misreading_of_text
 from .shapes import preferring_text
 
 _STAND_INS = ('double', 'timestamptz', 'int64', 'boolean', 'list<string>', 'list<double>')
@@ -74,9 +74,8 @@ def type_of_first_values(table: RunningTable) -> Choice:
         choice.refusal = choice.refusal or table.query.verdict([change]).error
     # If only their combination is refused, the last column stays, and the next attempt has one fewer.
     refused = [change.column for change in changes if table.query.needs_text([change], texts)] or [changes[-1].column]
-    kept = dict.fromkeys((key for key in choice.paths if column_of_path(key) in refused), '')
+    kept = [key for key in choice.paths if column_of_path(key) in refused]
     choice.learned |= marked(kept, FILLED, NEEDED_AS_TEXT)
-    choice.warnings |= order_warnings(table, kept)
     return replace(choice, changes=[])
 
 
@@ -91,8 +90,10 @@ def _add_column(choice: Choice, table: RunningTable, name: str, profile: Profile
     members = {key: member_type(completed, known, key) for key in null_paths(known, name)}
     if texts := [key for key in members if members[key] == ('string',)]:  # the next attempt finds the other members
         choice.learned |= marked(texts, FILLED)
-        doubts = {key: example for key, example in reading.shown.doubts if example and key in texts}
-        choice.warnings |= order_warnings(table, doubts)
+        for key, example in reading.shown.doubts:
+            if example and key in texts and choice.refusal is None:
+                kind = table.spec.columns[name]
+                choice.refusal = misreading_of_text(table.query.table, name, kind, path_of(key), example)
     elif completed != known:
         choice.changes.append(preferring_text(table, Candidate(name, format_type(completed))))
         choice.paths += [key for key in members if members[key] != NULL]
@@ -102,11 +103,8 @@ def _add_column(choice: Choice, table: RunningTable, name: str, profile: Profile
         choice.learned |= marked((value.text for value in profile.values_of(FIRST_VALUE)), FILLED)
 
 
-def order_warnings(table: RunningTable, doubts: Mapping[str, str]) -> dict[str, str]:
-    """Warnings for those of these paths that the query sorts or compares as text. Each is its own topic."""
-    spec = table.spec
-    texts = {key: example for key, example in doubts.items() if 'string' in spec.columns[column_of_path(key)]}
-    if not texts:
-        return {}
-    known = Table(spec.columns, doubts=texts, spelling=spec.spelling)
-    return {message: message for message in late_order_warnings(table.query.sql, spec.name, known, table.query.plan)}
+def orders_text(table: RunningTable, key: str) -> bool:
+    """Whether the query sorts or compares a path as text."""
+    column = column_of_path(key)
+    order = table.uses.order_of(table.type_of(column), path_of(key))
+    return 'string' in table.spec.columns[column] and order.is_ordered

@@ -16,7 +16,7 @@ from .shapes import preferring_text
 
 
 def with_new_fields(table: RunningTable) -> Choice:
-    """A field that the results would show becomes a column or a member. If no type gains it, it gets a warning."""
+    """A field that the results would show becomes a column or a member. If no type gains it, its row fails."""
     known = table.spec.known_fields
     changes = []
     paths = []

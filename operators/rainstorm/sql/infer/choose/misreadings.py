@@ -11,14 +11,24 @@ from collections.abc import Iterator, Sequence
 
 from ...._patterns import lazy_pattern
 from ....formats.data_types import parse_type
-from ...compile.doubts import LATER_VALUE, remedy_for
+from ...compile.doubts import LATER_VALUE, explain_doubt, has_two_readings, is_local_format, remedy_for
 from ...duckdb.errors import SqlError
 from ...duckdb.types import DataType
 from ...plan import Plan, Table
 from ...read.conversion import Path
 from ...read.members import collections_around, paths_to, type_at_path
-from ...read.ordered_values import FEW_NUMBERS, NUMBER_KINDS, UNSORTED_TIMES, is_date_code, is_word
+from ...read.ordered_values import (
+    CODES,
+    FEW_NUMBERS,
+    NUMBER_KINDS,
+    NUMBERS,
+    SQLITE_NUMBERS,
+    UNSORTED_TIMES,
+    is_date_code,
+    is_word,
+)
 from ...read.plain_values import is_plain_text
+from ...read.wider_types import is_number
 from ..column_types import Candidate, TableTypes
 from ..profiles import MOSTLY_ARRAYS, key_of
 from ..question import QueryTable, Question, planned_types
@@ -57,6 +67,26 @@ def misreading_of_changes(
     return None
 
 
+def misreading_of_text(table: QueryTable, name: str, kind: str, path: Path, example: str) -> SqlError | None:
+    """For a path that is text because of values such as `example`, although most are amounts or dates."""
+    uses = table.uses.of(parse_type(kind), path)
+    key = key_of(path)
+    doubted = Table({}, doubts={key: example}, spelling=table.types.dialect.spelling({}))
+    cause = explain_doubt(table.name, key, example)
+    if has_two_readings(doubted, key) and uses.is_cast:
+        return SqlError(f'{cause}, which a cast may misread.\n{remedy_for(doubted, key)}')
+    is_positional = len(path) == 1 and table.uses.sorts_by_position(list(table.types.columns).index(name) + 1)
+    if is_local_format(example):
+        is_missorted = is_positional or uses.order.is_ordered
+    else:  # the numbers and times that have an order of their own are judged by `_Column`
+        has_order = key in table.types.orders or example == LATER_VALUE  # such a value was judged when it came
+        is_missorted = is_word(example) and not has_order and (is_positional or uses.order.misread(NUMBERS))
+    if not is_missorted:
+        return None
+    remedy = f'{remedy_for(doubted, key)} To compare text, declare it as VARCHAR.'
+    return TextOrderError(f'{cause}, so the query would compare it alphabetically.\n{remedy}', uses.order.pivots)
+
+
 def misreading_of_edit(question: Question, plan: Plan) -> SqlError | None:
     """An edited query may need text where the job has stored strings as JSON, with their quotes."""
     for table in question.tables:
@@ -79,6 +109,7 @@ class _Column:
         self._uses = table.uses
         self._name = name
         self._before = table.types.type_of(name)
+        self._kind = kind
         self._after = parse_type(kind)
         self._option = option
 
@@ -91,6 +122,12 @@ class _Column:
             if is_indexed and MOSTLY_ARRAYS in self._table.shapes(self._before, path).kinds:
                 yield self._lost_list(path)
         yield from self._text_orders(self._table.types, misfit='', may_correct=True)
+        for path in paths_to(self._after, 'string', (self._name,)):
+            yield from self._misread_text(path, self._table.types.doubts.get(key_of(path), ''))
+
+    def _misread_text(self, path: Path, example: str) -> Iterator[SqlError]:
+        if example and (error := misreading_of_text(self._table, self._name, self._kind, path, example)):
+            yield error
 
     def after_change(self, types: TableTypes, misfit: str, can_rebuild: bool) -> Iterator[SqlError]:
         is_followed = self._table.is_followed
@@ -98,6 +135,8 @@ class _Column:
         # A corrected query needs new state. A followed job that cannot rebuild it rejects the row, and keeps running.
         may_correct = (can_rebuild or not is_followed) and not _FORMATTED_NUMBER.search(misfit)
         yield from self._text_orders(types, misfit, may_correct)
+        if is_number(self._before) and self._after == ('string',) and self._name not in types.orders:
+            yield from self._misread_text((self._name,), misfit)
         for path in loose_paths(self._after, self._name):
             if self._gained_lists(path) < 0 and self._uses.of(self._after, path).as_list:
                 yield self._lost_list(path)
@@ -120,8 +159,8 @@ class _Column:
     def _needs_text(self, path: Path, kind: str, misfit: str) -> bool:
         """Whether numbers have a word beside them that the job can neither cast nor reject."""
         other = misfit or self._table.types.doubts.get(key_of(path), '')
-        is_number = is_plain_text(other.removeprefix('+'), ('double',)) or _FORMATTED_NUMBER.search(other)
-        return kind in NUMBER_KINDS and bool(other) and not (is_number or self._table.is_followed)
+        is_numeric = is_plain_text(other.removeprefix('+'), ('double',)) or _FORMATTED_NUMBER.search(other)
+        return kind in NUMBER_KINDS and bool(other) and not (is_numeric or self._table.is_followed)
 
     def _is_misordered(self, path: Path, kind: str, misfit: str, may_correct: bool) -> bool:
         order = self._uses.order_of(self._after, path)
@@ -133,7 +172,8 @@ class _Column:
         other = misfit or example
         is_admitted = is_date_code(other) or ((other == LATER_VALUE or is_word(other)) and not self._table.is_followed)
         is_tolerated = is_text and kind in order.tolerated_kinds and is_admitted
-        return order.misread(kind) and not (is_corrected or is_tolerated)
+        is_displaced = order.words_win and kind not in (CODES, SQLITE_NUMBERS) and _sorts_last(other)
+        return is_displaced or (order.misread(kind) and not (is_corrected or is_tolerated))
 
     def _order_error(self, path: Path, kind: str) -> SqlError:
         types = self._table.types
@@ -167,6 +207,11 @@ class _Column:
             f'the query uses {".".join(path)} as a list, but some of its values are not arrays; declare {self._name} '
             f'with {self._option}, where a list such as VARCHAR[] sends those rows to the dead-letter queue'
         )
+
+
+def _sorts_last(other: str) -> bool:
+    """Whether this value, which is beside numbers or times, may be a word. A later one was judged when it came."""
+    return other != LATER_VALUE and not other.lstrip('+-')[:1].isdigit()
 
 
 def _list_depth(column_type: DataType, path: Path) -> int:

@@ -6,6 +6,7 @@ because its user can correct it and run it again.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 
 from ....formats.data_types import format_type, parse_type
@@ -75,15 +76,20 @@ def numbers_for_json(question: Question, verdict: Verdict, is_accepted: Callable
 
 
 def numbers_with_signs(question: Question, verdict: Verdict, is_accepted: Callable[[Picks], bool]) -> Picks:
-    """CSV numbers beside `+5` are numbers instead of text if the query orders them."""
+    """CSV numbers beside `+5` are numbers instead of text if the query orders them.
+
+    Groups would merge the code +49 with 49, so they need a negative number to show that these are amounts.
+    """
     picks = []
     for side, table in enumerate(question.tables):
         sample = table.types.sample
         if not (sample and sample.dialect.is_csv and b'"+' in sample.lines):
             continue
         for name in verdict.types[side].doubts:
-            are_numbers = are_signed_numbers(sample.values(('string',), (name,)))
-            if are_numbers and table.uses.of(('string',), (name,)).is_compared:
+            values = sample.values(('string',), (name,))
+            uses = table.uses.of(('string',), (name,))
+            has_negative = any(re.match(r'-\d', str(value)) for value in values)
+            if are_signed_numbers(values) and uses.is_compared and (has_negative or not uses.is_grouped):
                 lossless = (found for found in _candidates_of(table) if not found.example)
                 picks += [(side, found) for found in lossless if found.column == name]
     return tuple(picks)

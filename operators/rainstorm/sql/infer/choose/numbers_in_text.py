@@ -4,11 +4,11 @@ A sensor's first message may be "ERR", which makes `temp` text, and then `max(te
 of these that applies decides:
 
 1. The path gets the mixed order, as a number in the sample would have given it, if the job can be rebuilt.
-2. The job only warns if the nulls in the sample have decided the result, as in `max(coalesce(v, 'none'))`.
+2. The job continues if the nulls in the sample have decided the result, as in `max(coalesce(v, 'none'))`.
 3. The job fails if a filter would misjudge a number, as `v > '90'` does with 300.
 4. If the order only arranges rows or breaks ties, a column with many different words, like the titles of films beside
-   1917, is sorted as text. So is one that was empty, if the query itself has made it text. The job warns.
-5. The job warns, and fails once text may missort the numbers, because they are negative or differ in length.
+   1917, is sorted as text. So is one that was empty, if the query itself has made it text.
+5. The job fails once text may missort the numbers, because they are negative or differ in length.
 """
 
 from __future__ import annotations
@@ -66,7 +66,6 @@ def mixed_order(table: RunningTable) -> Choice:
             if len(profile.digits) > 1 or min(map(float, numbers)) < 0:  # (5)
                 return Choice(refusal=SqlError(message))
             choice.learned[key] = Profile(digits=profile.digits)
-        choice.warnings[f'{table.spec.name} {name} numbers'] = message
     return choice
 
 

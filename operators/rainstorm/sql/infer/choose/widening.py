@@ -22,7 +22,7 @@ from ...read.wider_types import common_type
 from ..column_types import Candidate
 from ..profile.misfits import has_possible_shape
 from ..profile.places import type_at, with_type_at
-from ..profiles import MISFIT, ODD, RESPELLED, SIGNED_KEY, Reading, Value, having, path_of
+from ..profiles import MISFIT, ODD, RESPELLED, Reading, Value, having, path_of
 from ..running import Choice, RunningTable
 from .fields import shown_type
 from .shapes import preferring_text
@@ -55,27 +55,14 @@ def holding_odd_values(table: RunningTable) -> Choice:
     return choice
 
 
-def warning_of_signs(table: RunningTable) -> Choice:
-    choice = Choice()
-    for key, profile in having(table.profiles, SIGNED_KEY):
-        name = '.'.join(path_of(key))
-        text = profile.values_of(SIGNED_KEY)[0].text
-        choice.warnings[f'{table.spec.name} {name} signs'] = (
-            f'{table.spec.name}: {name} is read as a number, so the query groups {text} with {text[1:]}; '
-            'declare VARCHAR to keep them apart, or a numeric type to confirm that'
-        )
-    return choice
-
-
-def warning_of_respelling(table: RunningTable) -> Choice:
+def without_respelled_numbers(table: RunningTable) -> Choice:
     choice = Choice()
     for key, profile in having(table.profiles, RESPELLED):
-        name = '.'.join(path_of(key))
-        choice.warnings[f'{table.spec.name} {name} respelled'] = (
-            f'{table.spec.name}: {name} is read as a number, as when the job began, so '
-            f'"{profile.values_of(RESPELLED)[0].text}" loses its spelling; '
-            'to keep that, declare VARCHAR and start over with --restart'
-        )
+        for value in profile.values_of(RESPELLED):
+            choice.rejected[value.row] = (
+                f'column {".".join(path_of(key))} is read as a number, so "{value.text}" would lose its spelling; '
+                'declare a numeric type to accept that, or VARCHAR'
+            )
     return choice
 
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 
+from ....formats.data_types import parse_type
 from ...duckdb.text import literal
-from ...read.conversion import converted, is_nested, naming
+from ...read.conversion import Path, converted, is_nested, naming
 from ...read.empty_columns import MARKERS, first_value_conditions, has_value, null_paths
-from ...read.input_formats import Csv, JsonLines
+from ...read.input_formats import Changes, Csv, JsonLines
+from ...read.json_lines import parse_line
 from ...read.members import column_of_path
-from ...read.new_fields import new_fields
+from ...read.new_fields import lost_field, new_fields
 from ..profiles import FIRST_VALUE, NEW_FIELD, OTHER_CASE, Profiles, Reading, Value, key_of, path_of, seen
 from ..running import RunningTable
 from ..thresholds import FIELDS_MAX, MANY_KEYS
@@ -42,6 +44,20 @@ def unknown_fields(batch: RawBatch) -> Profiles:
         shown = batch.shown(name, ' OR '.join(tests) or 'true', struct_keys)
         values = [Value(NEW_FIELD, n, key_of(path)) for n, path in enumerate(own)]
         found[name] = seen(NEW_FIELD, values, [Reading(0, NEW_FIELD, shown=shown)])
+    return found
+
+
+def rows_with_lost_fields(batch: RawBatch) -> dict[int, Path]:
+    """The rows that have a value in a field which the results should show, but for which the table has no place."""
+    known = {name: parse_type(kind) for name, kind in batch.spec.known_fields.items()}
+    if isinstance(batch.format, Csv):
+        names = [name for name in (*batch.format.columns, *dict(batch.format.constants)) if name not in known]
+        return {row: (name,) for name in reversed(names) for row, _ in batch.texts(name, 'true')}
+    found = {}
+    for row, line in enumerate(batch.lines()):
+        value = parse_line(line)
+        if path := lost_field(value.get('after') if isinstance(batch.format, Changes) else value, ('struct', known)):
+            found[row] = path
     return found
 
 

@@ -17,7 +17,7 @@ from ...read.members import paths_to
 from ...read.plain_values import is_bare, is_plain_text, pattern_of
 from ...read.rejections import misfit_message
 from ...read.wider_types import is_number, wider_types
-from ..profiles import ODD, RESPELLED, SIGNED, SIGNED_KEY, Place, Profiles, Reading, Value, key_of, seen
+from ..profiles import ODD, RESPELLED, SIGNED, Place, Profiles, Reading, Value, key_of, seen
 from ..question import TYPED
 from .empty_objects import parsed_lines, values_at
 from .orders import is_signed_number
@@ -37,7 +37,9 @@ def odd_values(batch: RawBatch) -> Profiles:
     for name in batch.met(conditions):
         distinct = f'SELECT {columns[name]} FROM staged WHERE {conditions[name]} GROUP BY 1 ORDER BY min(rowid)'
         values = parsed_lines(text for (text,) in batch.database.texts(distinct))
-        if table.types.dialect.is_csv and table.uses.of(table.known_type(name), (name,)).is_compared:
+        uses = table.uses.of(table.known_type(name), (name,))
+        are_amounts = name in table.types.changed  # as `numbers_with_signs` has found
+        if table.types.dialect.is_csv and uses.is_compared and (are_amounts or not uses.is_grouped):
             values = [value for value in values if not is_signed_number(str(value))]
         types = _plain_types(batch, name, list(enumerate(values)))
         if readings := [Reading(rank, ODD, *fields) for rank, fields in enumerate(types)]:
@@ -80,12 +82,13 @@ def respelled_numbers(batch: RawBatch) -> Profiles:
     columns = batch.staged.odd_columns if _respells(batch) else {}
     conditions = {name: f'problem IS NULL AND {odd} IS NOT NULL' for name, odd in columns.items()}
     for name in batch.met(conditions):
-        distinct = f'SELECT DISTINCT {columns[name]} FROM staged WHERE {conditions[name]} ORDER BY 1'
-        column = parsed_lines(text for (text,) in batch.database.texts(distinct))
-        for place, kind, values in places(batch.table.type_of(name), list(enumerate(column))):
-            texts = [value for _, value in values if isinstance(value, str) and is_number(kind)]
-            if changed := [text for text in texts if is_plain_text(text, kind) and not _prints_alike(text, kind)]:
-                found[key_of(path_to(name, place))] = seen(RESPELLED, [Value(RESPELLED, text=changed[0])])
+        rows = batch.database.rows(f'SELECT rowid, {columns[name]} FROM staged WHERE {conditions[name]}')
+        column = [(row, value) for row, text in rows for value in parsed_lines([text.decode()])]
+        for place, kind, values in places(batch.table.type_of(name), column):
+            texts = [Value(RESPELLED, row, value) for row, value in values if isinstance(value, str)]
+            numbers = [value for value in texts if is_number(kind) and is_plain_text(value.text, kind)]
+            if changed := [value for value in numbers if not _prints_alike(value.text, kind)]:
+                found[key_of(path_to(name, place))] = seen(RESPELLED, changed)
     return found
 
 
@@ -96,23 +99,6 @@ def _prints_alike(text: str, kind: DataType) -> bool:
     if not _SHORTEST_NUMBER.fullmatch(text):
         return False
     return kind != ('double',) or Decimal(repr(float(text))) == Decimal(text)
-
-
-def signed_keys(batch: RawBatch) -> Profiles:
-    """Finds a value such as +49 among numbers that the query groups."""
-    found = {}
-    columns = batch.staged.odd_columns
-    conditions = {name: f"""problem IS NULL AND contains({odd}, '"+')""" for name, odd in columns.items()}
-    for name in batch.met(conditions):
-        column_type = batch.table.type_of(name)
-        signed = f'SELECT DISTINCT {columns[name]} FROM staged WHERE {conditions[name]} ORDER BY 1'
-        column = parsed_lines(text for (text,) in batch.database.texts(signed))
-        for place, kind, values in places(column_type, list(enumerate(column))):
-            path = path_to(name, place)
-            texts = [value for _, value in values if str(value).startswith('+')]
-            if texts and is_number(kind) and batch.table.uses.of(column_type, path).is_grouped:
-                found[key_of(path)] = seen(SIGNED_KEY, [Value(SIGNED_KEY, text=texts[0])])
-    return found
 
 
 def signed_strings(batch: RawBatch) -> Profiles:

@@ -62,6 +62,10 @@ class RawBatch:
         (counts,) = self.database.rows(f'SELECT {counters} FROM staged')
         return list(compress(conditions, counts))
 
+    def lines(self) -> list[bytes]:
+        """The rows of JSON Lines."""
+        return [line for block in self.blocks for line in block.split(b'\n') if line.strip()]
+
     def column(self, name: str, kind: DataType | None = None) -> str:
         """A table with the row number `n` and the `value` of a column: by default text for CSV, and otherwise JSON."""
         kind = kind or (('string',) if isinstance(self.format, Csv) else ('json',))
