@@ -15,7 +15,12 @@ import { normalize } from 'node:path';
 import type { JobPlan, JobSpec } from '../../job/index.ts';
 import { isFollowed } from '../results/open-results.ts';
 import { obstaclesToRebuild } from '../runs/obstacles.ts';
-import { keepsRows, queriesAfterSteps, sinksAfterSteps } from '../runs/row-holders.ts';
+import {
+  dependsOnEarlierRows,
+  keepsRows,
+  queriesAfterSteps,
+  sinksAfterSteps,
+} from '../runs/row-holders.ts';
 import type { EarlierJob, Facts } from './facts.ts';
 import { type Question, type Refusal, refuse } from './plan.ts';
 import { refusedRebuild } from './remedies.ts';
@@ -57,7 +62,15 @@ export function judgeOldRows(facts: Facts, job: Job, edit: Edit): OldRows | Ques
     obstacles.push(RUNS_TO_ITS_END);
   const change = describeChange(edited, holder);
   if (obstacles.length === 0) return { kind: 'rebuild', change };
+  if (!mustRebuild && !specs.some(hasStateAfterSteps)) return { kind: 'keep' };
   return refuse(refusedRebuild({ kind: 'steps', change }, job, obstacles));
+}
+
+/** A query without a plan counts as a holder of rows, but one that only filters and converts has none to mix. */
+function hasStateAfterSteps(spec: JobSpec): boolean {
+  const steps = queriesAfterSteps(spec);
+  const { queries = [] } = spec;
+  return queries.some((query) => steps.includes(query.step) && dependsOnEarlierRows(spec, query));
 }
 
 function describeChange(edited: Edit['edited'], holder: string): string {

@@ -24,7 +24,12 @@ import {
   sinkSpecs,
 } from '../../job/index.ts';
 import { hadOnlyFailed } from '../../leader/index.ts';
-import { findingsOf, isAppendedTo, isReloadable, keepsRows } from '../runs/row-holders.ts';
+import {
+  dependsOnEarlierRows,
+  findingsOf,
+  isAppendedTo,
+  isReloadable,
+} from '../runs/row-holders.ts';
 import type { Permissions } from './command.ts';
 import type { Facts, OpenedFacts, PreviousRun } from './facts.ts';
 import type { StartPlan } from './plan.ts';
@@ -96,10 +101,11 @@ function replacesResults(target: Target, previous: PreviousRun): boolean {
 }
 
 /** Whether a result may depend on more than one record. */
-function hasState({ stages, queries = [] }: JobSpec): boolean {
+function hasState(spec: JobSpec): boolean {
+  const { stages, queries = [] } = spec;
   const steps = stages.flatMap(({ part }) => part?.details ?? []);
   return (
-    queries.some(keepsRows) ||
+    queries.some((query) => dependsOnEarlierRows(spec, query)) ||
     steps.some(({ kind }) => ACCUMULATING_KINDS.includes(kind)) ||
     stages.some(({ type, part }) => part === undefined && type === 'aggregate')
   );

@@ -86,6 +86,12 @@ export function keepsRows(query: StoredQuery): boolean {
   return query.plan.operators.some(({ state }) => state !== 'none');
 }
 
+/** Like `keepsRows`, but a followed query without a plan is judged by its text, of which the compiler has set `mayChange`. */
+export function dependsOnEarlierRows({ sources }: JobSpec, query: StoredQuery): boolean {
+  const isJudgedByText = query.plan === null && sources.some(({ follow }) => follow);
+  return isJudgedByText ? query.mayChange === true : keepsRows(query);
+}
+
 /** Whether a query writes the table directly, from a SQL file or from a Python file. */
 export function isQueryTable(output: JobSink): boolean {
   const isOfQuery = isQueryJob(output.spec) || queryBefore(output)?.isDirect === true;

@@ -1,7 +1,7 @@
 /** Finds the results of a restored job that would lack the input from before its savepoint. */
 import type { SubmitRequest } from '../../api/index.ts';
 import type { JobSpec } from '../../job/index.ts';
-import { keepsRows } from '../runs/row-holders.ts';
+import { dependsOnEarlierRows } from '../runs/row-holders.ts';
 
 const REMEDY =
   'pass --keep-state to accept that, or start over with --restart and without --from to include the earlier input';
@@ -17,7 +17,7 @@ export function emptyResults(
   const now = spec.queries ?? [];
   const renamed = before.filter((old) => now.every(({ step }) => step !== old.step));
   const added = now
-    .filter((query) => keepsRows(query) && !dropState.includes(query.step))
+    .filter((query) => dependsOnEarlierRows(spec, query) && !dropState.includes(query.step))
     .filter(({ step }) => before.every((old) => old.step !== step))
     .filter(({ digest }) => renamed.every((old) => old.digest !== digest));
   return added.map(
