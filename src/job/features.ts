@@ -117,6 +117,8 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     sources.some(({ connector }) => connector?.options.onDelete !== undefined),
   'kafka-key-order': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.keyOrder !== undefined),
+  'kafka-tombstones': ({ sources }) =>
+    sources.some(({ connector }) => connector?.options.tombstones !== undefined),
   'kafka-time-field': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.timeField !== undefined),
   'kafka-integer-formats': ({ sources }) =>

@@ -44,7 +44,7 @@ const DESCRIBED_BYTES = 256 * 1024;
 
 export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
   options: sourceOptions,
-  editableOptions: [...CONNECTION_OPTIONS, 'onGap', 'onDelete', 'keyOrder', 'group'],
+  editableOptions: [...CONNECTION_OPTIONS, 'onGap', 'onDelete', 'keyOrder', 'tombstones', 'group'],
   recognize: recognizeCluster,
   target: topicTarget,
   guarantee(endpoint) {

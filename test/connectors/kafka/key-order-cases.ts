@@ -93,28 +93,28 @@ rainstorm.run()
 );
 
 kafkaTest(
-  'a job warns if a timestamp that is too high lets an older message win, unless order is not wanted',
+  'an older message behind a timestamp that is too high is a dead letter, unless the order is accepted',
   async (t, { client, url, place }) => {
     await client.create('misdated', 2);
     const misdated = version(9, 1, 0, START + 600_000);
     await client.produce('misdated', [misdated, version(0, 1, 0), version(0, 2, 1)]);
-    const run = async (name: string, options: string): Promise<string> => {
+    const run = (name: string, options: string) => {
       const script = `import rainstorm
 rainstorm.jsonl('${url('misdated')}${options}').to('${name}.jsonl', keep='last', key='id')
 rainstorm.run()
 `;
-      return oneLine(await place.done(t, ['run', place.write(`${name}.py`, script)]));
+      return place.run(['run', place.write(`${name}.py`, script)]);
     };
-    t.regex(
-      await run('ordered', ''),
-      /key "item-0" at offset 1 of partition 0 is no newer than one in partition 1/,
-    );
-    t.notRegex(await run('unordered', '?keyOrder=false'), /item-0/);
+    const { code, stderr } = await run('ordered', '');
+    t.deepEqual([code, versionsIn(place.lines('ordered.jsonl'))], [4, [2, 1]]);
+    t.regex(oneLine(stderr), /key "item-0" may be outdated, .* no newer than one in partition 1/);
+    t.is((await run('accepted', '?keyOrder=true')).code, 0);
+    t.is((await run('unordered', '?keyOrder=false')).code, 0);
   },
 );
 
 kafkaTest(
-  'a job warns about an older message that wins after a restart',
+  'an older message is also rejected after a restart',
   async (t, { client, url, place }) => {
     await client.create('restarted', 2);
     await client.produce('restarted', [version(0, 2, 1), version(1, 1, 0)]);
@@ -133,7 +133,28 @@ rainstorm.run()
       return oneLine((await running.ended).stderr);
     };
     t.notRegex(await runUntil(2), /no newer/);
-    await client.produce('restarted', [version(9, 1, 0, START + 600_000), version(0, 1, 0)]);
-    t.regex(await runUntil(4), /key "item-0" at offset 2 of partition 0 is no newer than one in/);
+    await client.produce('restarted', [version(0, 1, 0), version(9, 3, 0)]);
+    t.regex(await runUntil(3), /key "item-0" may be outdated, .* no newer than one in/);
+    t.deepEqual(versionsIn(place.lines('all.jsonl')).toSorted(), [1, 2, 3]);
+  },
+);
+
+kafkaTest(
+  'a tombstone that keep=last cannot apply is a dead letter, unless it is to be skipped',
+  async (t, { client, url, place }) => {
+    await client.create('buried', 1);
+    await client.produce('buried', [version(0, 1, 0), { key: 'item-0', value: null }]);
+    const load = (name: string, options: string) => {
+      const sink = `sqlite:${name}.db/rows?keep=last&keyBy=id`;
+      return place.run(['sql', `FROM '${url('buried')}${options}'`, '--name', name, '-o', sink]);
+    };
+    t.is((await load('plain', '')).code, 4);
+    const letters = await place.list<{ offset: string }[]>('dlq', 'show', 'plain');
+    t.deepEqual(
+      letters.map(({ offset }) => offset),
+      ['buried/0@1'],
+    );
+    t.not((await place.run(['dlq', 'retry', 'plain'])).code, 0, 'a retry cannot apply it either');
+    t.is((await load('skipping', '?tombstones=skip')).code, 0);
   },
 );

@@ -27,11 +27,13 @@ function topicOf(partitions: number, end = Number.POSITIVE_INFINITY, recent = ne
     (_, index) => new PartitionQueue('t', index, { offset: 0, end }),
   );
   const clock = { time: NOW, wall: () => clock.time };
-  const order = new KeyOrder(clock, recent);
+  const order = new KeyOrder(clock, { rejects: true, recent });
+  const rejected: string[] = [];
   return {
     queues,
     clock,
-    disorders: () => order.takeDisorders().map(({ kind, message }) => `${kind} ${message.value}`),
+    rejected,
+    longWait: () => order.takeLongWait()?.message.value?.toString(),
     remember(index: number, names: string[], isPartial = false): void {
       const messages = names.map((name) => ({ key: name[0], time: Number(name.slice(1)) }));
       order.remember(queues[index], { topic: 't', index, messages, isPartial });
@@ -53,7 +55,12 @@ function topicOf(partitions: number, end = Number.POSITIVE_INFINITY, recent = ne
       const groups: string[] = [];
       for (;;) {
         order.release(queues);
-        const taken = queues.toReversed().flatMap((queue) => queue.take(99, 999));
+        const taken = queues.toReversed().flatMap((queue) => {
+          const messages = queue.take(99, 999);
+          for (const { offset, value } of messages)
+            if (queue.disordered.has(offset)) rejected.push(`${value}`);
+          return messages;
+        });
         if (taken.length === 0) return groups;
         groups.push(taken.map(({ value }) => value).join(' '));
       }
@@ -66,7 +73,7 @@ test('partitions alternate only where a key has moved', (t) => {
   topic.fetch(0, ['a1', 'b3', 'c7']);
   topic.fetch(1, ['c2', 'd4', 'a5', 'd6']);
   t.deepEqual(topic.read(), ['c2 d4 a1 b3', 'a5 d6 c7']);
-  t.deepEqual(topic.disorders(), []);
+  t.deepEqual(topic.rejected, []);
 });
 
 test('a partition keeps its order when its timestamps go backwards', (t) => {
@@ -114,13 +121,13 @@ test('an open transaction delays only newer messages of its keys, and a long wai
   topic.withhold(0, ['a2', 'b9']);
   topic.fetch(1, ['a1', 'b3', 'c4', 'a5']);
   t.deepEqual(topic.read(), ['a1 b3 c4']);
-  t.deepEqual(topic.disorders(), []);
+  t.is(topic.longWait(), undefined);
   topic.clock.time += 60_000;
   t.deepEqual(topic.read(), []);
-  t.deepEqual(topic.disorders(), ['waiting a5']);
+  t.is(topic.longWait(), 'a5');
   topic.fetch(0, ['a2', 'b9']);
   t.deepEqual(topic.read(), ['a2', 'a5 b9']);
-  t.deepEqual(topic.disorders(), []);
+  t.deepEqual(topic.rejected, []);
 });
 
 test('a message no longer waits once the transaction is aborted', (t) => {
@@ -137,32 +144,34 @@ for (const [problem, first] of [
   ['a timestamp that is too high', ['x99', 'a1']],
   ['equal timestamps', ['x9', 'a5']],
 ] as const) {
-  test(`a key whose order is lost to ${problem} is reported`, (t) => {
+  test(`a key whose order is lost to ${problem} has its second message rejected`, (t) => {
     const topic = topicOf(2);
     topic.fetch(0, [...first]);
     topic.fetch(1, ['a5']);
     topic.read();
-    t.deepEqual(topic.disorders(), [`outdated ${first[1]}`]);
+    t.deepEqual(topic.rejected, [first[1]]);
   });
 }
 
-test('a delayed message is reported if its key may have left the memory', (t) => {
+test('once keys move, a delayed message is rejected if its key may have left the memory', (t) => {
   const topic = topicOf(2, Number.POSITIVE_INFINITY, new RecentKeys(1));
   topic.fetch(0, []);
-  for (const name of ['a5', 'b6', 'c7']) {
-    topic.fetch(1, [name]);
-    topic.read();
-  }
-  t.deepEqual(topic.disorders(), []);
-  topic.fetch(0, ['a1']);
-  topic.read();
-  t.deepEqual(topic.disorders(), ['unchecked a1']);
+  const read = (index: number, names: string[]): void => {
+    for (const name of names) {
+      topic.fetch(index, [name]);
+      topic.read();
+    }
+  };
+  read(1, ['a5', 'b6', 'c7', 'd1', 'e8']);
+  t.deepEqual(topic.rejected, []);
+  read(0, ['e9', 'a1']);
+  t.deepEqual(topic.rejected, ['a1']);
 });
 
-for (const [next, disorders] of [
-  [['a4'], ['outdated a4']],
+for (const [next, rejected] of [
+  [['a4'], ['a4']],
   [['b6', 'c3', 'a7'], []],
-  [['c1'], ['unchecked c1']],
+  [['c1'], ['c1']],
 ] as const) {
   test(`after a restart, ${next} is checked against the messages that were read before`, (t) => {
     const topic = topicOf(2);
@@ -171,6 +180,6 @@ for (const [next, disorders] of [
     topic.fetch(0, [...next]);
     topic.fetch(1, []);
     topic.read();
-    t.deepEqual(topic.disorders(), [...disorders]);
+    t.deepEqual(topic.rejected, [...rejected]);
   });
 }

@@ -22,7 +22,12 @@ async function decode(
   const messages = values.map((value) => ({ key: null, value, headers: [], time: 0 }));
   const [batch] = splitBatches(encodeBatch(messages, options));
   const context = { url: 'kafka://localhost/orders', options: source, spec: { format } };
-  const queue = { topic: 'orders', index: 0, take: () => decodeBatch(batch) };
+  const queue = {
+    topic: 'orders',
+    index: 0,
+    take: () => decodeBatch(batch),
+    disordered: new Map(),
+  };
   const decoded: Decoded = { text: new ByteSink(4), count: 0, rejected: [], runs: [] };
   await new MessageDecoder(context as never).decode(
     queue as never,
@@ -53,4 +58,33 @@ test("Java's longs and ints are read with all their digits, and other sizes are 
     rejected: ['orders/0@2'],
   });
   t.like(await decode('json', values, { valueFormat: 'int' }), { lines: '256\n' });
+});
+
+test("a job that keeps rows by key rejects a tombstone, unless it repeats Debezium's deletion", async (t) => {
+  const sent = [
+    ['a', '{"op":"d"}'],
+    ['a', null],
+    ['b', null],
+    ['c', '{"payload":{"op":"d"}}'],
+    ['c', null],
+    ['d', '{"op":"u"}'],
+    ['d', null],
+  ] as const;
+  const messages = sent.map(([key, value], offset) => {
+    return { key: Buffer.from(key), value: value && Buffer.from(value), headers: [], offset };
+  });
+  const context = { url: 'kafka://localhost/orders', options: {}, spec: { format: 'json' } };
+  for (const size of [1, messages.length]) {
+    const unread = [...messages];
+    const take = () => unread.splice(0, size);
+    const queue = { topic: 'orders', index: 0, take, disordered: new Map() };
+    const decoder = new MessageDecoder(context as never, { rejectsTombstones: true });
+    const decoded: Decoded = { text: new ByteSink(4), count: 0, rejected: [], runs: [] };
+    while (unread.length > 0)
+      await decoder.decode(queue as never, { most: 99, bytes: 999 }, decoded);
+    t.deepEqual(
+      decoded.rejected.map(({ offset }) => offset),
+      ['orders/0@2', 'orders/0@6'],
+    );
+  }
 });

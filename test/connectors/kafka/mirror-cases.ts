@@ -55,7 +55,7 @@ rainstorm.run()
 );
 
 kafkaTest(
-  'a keyed table of values gets the newest of each key, and reports its skipped tombstones',
+  'a keyed table of values gets the newest of each key, and its tombstones are dead letters',
   async (t, { client, url, place }) => {
     const start = Date.now();
     const price = (id: number, n: number, partition: number) => {
@@ -71,8 +71,8 @@ prices = rainstorm.jsonl('${url('valued')}')
 rainstorm.sql('SELECT sum(n) AS n FROM prices', keys={'prices': 'id'}, prices=prices).to('out.txt')
 rainstorm.run()
 `;
-    const stderr = await place.done(t, ['run', place.write('valued.py', script)]);
-    t.deepEqual(place.lines(), ['{"n":4}']);
-    t.regex(stderr, /valued has tombstones, which are skipped/);
+    const { code, stderr } = await place.run(['run', place.write('valued.py', script)]);
+    t.deepEqual([code, place.lines()], [4, ['{"n":4}']]);
+    t.regex(stderr, /the tombstone of the key "item-2" cannot delete its row/);
   },
 );

@@ -16,7 +16,7 @@ from unittest import mock
 from query_task import Task
 from rainstorm.runtime.query.rows import rows_of
 from rainstorm.runtime.query.tables import QueryTables
-from rainstorm.runtime.query.topic_state import DELETED_SECONDS, TopicState
+from rainstorm.runtime.query.topic_state import DELETED_SECONDS, TOPICS, TopicState
 from rainstorm.runtime.query.topic_table import TopicTable
 from rainstorm.state.store import Store
 from rainstorm.state.table import ARRIVAL
@@ -40,15 +40,13 @@ class Topic:
         self.origin: Any = None
         self.rows: dict[str, int] = {}
         self.problems: list[str] = []
-        self.warnings: set[str] = set()
         self.send(*messages)
 
     def send(self, *messages: Message) -> None:
         table: Any = SimpleNamespace(name='t', key=('id',), origin=self.origin, has_lines=False)
-        topic = TopicTable(table, TopicState(self.state, 0, table.key, lambda: False), {'id': 'int64'})
-        with mock.patch('rainstorm.runtime.query.topic_table.warn', lambda name, _: self.warnings.add(name)):
-            rows = rows_of(messages, table, 'messages', is_csv=False, topic=topic)
-            topic.finish()
+        state = TopicState(self.state, 0, table.key, lambda: False)
+        rows = rows_of(messages, table, 'messages', is_csv=False, topic=TopicTable(table, state, {'id': 'int64'}))
+        state.save()
         self.problems += [str(error) for _, error, _ in rows.failed]
         for change in map(json.loads, rows.data.splitlines()):
             if change['after']:
@@ -95,33 +93,41 @@ class Rules(unittest.TestCase):
         orders = message(0, 1, 'ann', 1), message(0, 2, 'ann', 2), message(1, 3, 'ann', 3)
         self.check({'1': 0, '2': 0, '3': 0}, *orders)
         topic = Topic(*orders, {**message(1, 4, 'ann'), 'value': 'no row'})
-        self.assertEqual((len(topic.rows), len(topic.problems), topic.warnings), (3, 1, set()))
-        topic.send(message(1, 5, 'ann'))
-        self.assertEqual((topic.rows, topic.warnings), ({'1': 0, '2': 0}, {'t shared keys'}))
+        self.assertEqual((len(topic.rows), len(topic.problems)), (3, 1))
 
-    def test_a_key_that_named_its_first_row_is_shared_too(self) -> None:
-        topic = Topic(message(0, 1, '1', 1), message(0, 2, '1', 2), message(0, 3, '1'))
-        self.assertEqual((topic.rows, topic.warnings), ({'1': 0}, {'t shared keys'}))
+    def test_a_tombstone_deletes_all_rows_that_its_key_wrote_before(self) -> None:
+        orders = message(0, 1, 'ann', 1), message(0, 2, 'ann', 2), message(1, 3, 'ann', 3)
+        self.check({}, *orders, message(1, 4, 'ann'))
+        self.check({'1': 5}, *orders, message(2, 4, 'bob', 1, 5), message(1, 5, 'ann'))
+        self.check({'4': 0, '5': 0}, *orders, message(1, 4, 'ann'), message(0, 5, 'ann', 4), message(0, 6, 'ann', 5))
+        self.check({}, message(0, 1, '1', 1), message(0, 2, '1', 2), message(0, 3, '1'))
 
-    def test_a_tombstone_of_a_row_before_the_start_is_reported(self) -> None:
-        for start, warnings in (('earliest', set()), ('group', {'t unmatched before start'})):
-            topic = Topic()
-            topic.origin = SimpleNamespace(path=f'kafka://broker/t?start={start}')
-            topic.send(message(0, 1, '2', 2), message(0, 2, '1'))
-            self.assertEqual(topic.warnings, warnings)
+    def test_a_tombstone_fails_if_an_earlier_release_may_have_dropped_rows_of_its_key(self) -> None:
+        topic = Topic(message(0, 1, 'ann', 2))
+        topic.state.task.data[TOPICS][0]['findings'].append('shared keys')
+        topic.send(message(0, 2, 'ann'))
+        self.assertEqual((topic.rows, len(topic.problems)), ({}, 1))
 
     def test_a_rejected_message_deletes_the_row_of_its_key(self) -> None:
         for rejected in ({'value': 'no row'}, {'isRejected': True}):
             self.assertEqual(Topic(message(0, 1, 'c-7', 7), {**message(1, 2, 'c-7'), **rejected}).rows, {})
             self.assertEqual(Topic(message(1, 2, 'c-7', 7), {**message(0, 1, 'c-7'), **rejected}).rows, {'7': 0})
 
-    def test_what_cannot_be_decided_is_reported(self) -> None:
-        self.assertEqual(Topic(message(0, 1, '7', 7), message(0, 2, '8')).warnings, set())
-        for written, deleted in (('7', 'c-7'), ('c-7', '7'), (None, 'c-7')):
-            self.assertEqual(Topic(message(0, 1, written, 7), message(0, 2, deleted)).warnings, {'t unmatched'})
+    def test_a_tombstone_of_a_key_without_rows_deletes_nothing_and_one_without_a_key_fails(self) -> None:
+        for written, deleted in (('7', '8'), ('7', 'c-7'), ('c-7', '7'), (None, 'c-7')):
+            self.check({'7': 0}, message(0, 1, written, 7), message(0, 2, deleted))
         self.assertIn('has no key', Topic(message(0, 1, None)).problems[0])
-        tied = Topic(message(0, 1, '7', 7, 1), message(1, 1, '7', 7, 2))
-        self.assertEqual((tied.rows, tied.warnings), ({'7': 2}, {'t tie'}))
+
+    def test_the_second_of_two_messages_with_equal_times_fails_unless_the_order_is_accepted(self) -> None:
+        first = message(0, 1, 'c-7', 7, 1)
+        for second, accepted in ((message(1, 1, 'c-7', 7, 2), {'7': 2}), (message(1, 1, 'c-7'), {})):
+            topic = Topic(first, second)
+            self.assertEqual((topic.rows, len(topic.problems)), ({'7': 1}, 1))
+            topic = Topic()
+            topic.origin = SimpleNamespace(path='kafka://broker/t?keyOrder=true')
+            topic.send(first, second)
+            self.assertEqual((topic.rows, topic.problems), (accepted, []))
+        self.check({}, first, message(0, 2, 'c-7'), message(1, 2, 'c-7'))
 
     def test_a_deleted_key_is_forgotten_after_a_day_once_all_partitions_have_passed_it(self) -> None:
         topic = Topic(message(0, 1, 'c-8', 8), message(1, 5, 'c-7', 7), message(1, 6, 'c-7'))
@@ -158,17 +164,24 @@ class Rules(unittest.TestCase):
             self.assertEqual((topic.rows, topic.problems), (expected, []), seed)
 
 
+def key_of(row: int) -> str:
+    """Some keys name their rows, and one has several."""
+    if row > 5:
+        return 'shared'
+    return str(row) if row % 2 else f'customer-{row}'
+
+
 def random_topic(random: Random) -> tuple[list[list[Message]], dict[str, int]]:
-    """Its partitions, and the rows at its end. Some keys name their rows, and all may move."""
+    """Its partitions, and the rows at its end. All keys may move."""
     partitions: list[list[Message]] = [[], [], []]
     expected: dict[str, int] = {}
     for second in range(40):
-        row = random.randrange(6)
-        key = str(row) if row % 2 else f'customer-{row}'
+        row = random.randrange(9)
+        key = key_of(row)
         partition = random.randrange(3)
         if random.random() < 0.3:
             partitions[partition].append(message(partition, second, key))
-            expected.pop(str(row), None)
+            expected = {other: n for other, n in expected.items() if key_of(int(other)) != key}
         else:
             partitions[partition].append(message(partition, second, key, row, second))
             expected[str(row)] = second
@@ -224,12 +237,10 @@ class Queries(unittest.TestCase):
         with mock.patch.object(QueryTables, '_changes_of_messages', untracked):
             task = TopicTask('SELECT id, n FROM t', [message(0, 0, '1', 1)])
             task.send([message(0, 1, '1', 1), message(0, 2, 'c-2', 2), message(0, 3, 'c-3', 3)])
-        with mock.patch('rainstorm.runtime.query.topic_table.warn') as warn:
-            task.restart().send([message(0, 4, '1'), message(0, 5, 'c-2')])
-        self.assertEqual((task.table, task.failed), ({'2': 0, '3': 0}, 1))
-        self.assertIn('an earlier release', warn.call_args[0][1])
+        task.restart().send([message(0, 4, '1'), message(0, 5, 'c-2')])
+        self.assertEqual((task.table, task.failed), ({'2': 0, '3': 0}, 2))
         task.restart().send([message(0, 6, 'c-3', 3), message(0, 7, 'c-3')])
-        self.assertEqual((task.table, task.failed), ({'2': 0}, 1))
+        self.assertEqual((task.table, task.failed), ({'2': 0}, 2))
 
 
 class EnvelopeTask(Task):

@@ -43,21 +43,22 @@ def change_of(record: Any, envelopes: Envelopes) -> Any:
     return line if keeps_line else change
 
 
-def message_change(
+def message_changes(
     message: Mapping[str, Any], table: TableInput, envelopes: Envelopes, topic: TopicTable | None
-) -> dict[str, Any] | None:
-    """None if the message changes nothing. Without a `topic`, as in a sample, no earlier message is known."""
+) -> list[dict[str, Any]]:
+    """What a message does to its table. Without a `topic`, as in a sample, no earlier message is known."""
     value = _opened(message['value'], table, envelopes)
     if value is None and topic is not None:
         return topic.delete(message, is_rejected='isRejected' in message)
     if value is None:
-        return {'op': 'delete', 'before': KeyReader(table).fields(message['key']), 'after': None}
+        return [{'op': 'delete', 'before': KeyReader(table).fields(message['key']), 'after': None}]
     if not isinstance(value, dict):
         raise ValueError('the value of a message must be a JSON object')
     if not value.keys() >= set(table.key):
         value = KeyReader(table).completed(value, message['key'])
     change = _without_placeholders({'op': 'update', 'before': None, 'after': value})
-    return change if topic is None else topic.put(message, change)
+    remaining = change if topic is None else topic.put(message, change)
+    return [] if remaining is None else [remaining]
 
 
 def respell_keys(changes: Sequence[dict[str, Any]], key: Sequence[str], columns: Collection[str]) -> None:

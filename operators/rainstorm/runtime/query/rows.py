@@ -25,7 +25,7 @@ from ...graph.nodes import Source
 from ...graph.query import CHANGES, MESSAGES, ROWS
 from ...sql.api import NOT_GIVEN, contains, parse_line
 from .binary_envelopes import has_envelopes, may_have_binary, with_binary_as_text
-from .change_records import change_of, message_change, respell_keys
+from .change_records import change_of, message_changes, respell_keys
 from .csv_checks import check_row, is_fence
 from .python_values import given_type
 from .spaced_fields import trim_fields
@@ -192,12 +192,16 @@ def _objects_of(
                 fields = {'line': row} if is_text else _fields_of(row, is_csv, columns)
                 if has_floats:
                     fields = _with_spelled_floats(fields)
-            if fields is not None and form == MESSAGES:
-                fields = message_change(fields, table, envelopes, topic)
         except (ValueError, RecursionError) as error:
             rows.failed.append((index, error, record))
-            fields = _deletion_of(record, table, topic) if form == MESSAGES else None
-        if fields is not None:
+            continue
+        if fields is not None and form == MESSAGES:
+            changes, problem = _changes_of(fields, table, envelopes, topic)
+            objects += changes
+            rows.picks += [index] * len(changes)
+            if problem is not None:
+                rows.failed.append((index, problem, record))
+        elif fields is not None:
             objects.append(fields)
             rows.picks.append(index)
     if form == MESSAGES:
@@ -277,13 +281,27 @@ def _is_ascii_object(line: str) -> bool:
     return type(value) is dict and end == len(line)
 
 
-def _deletion_of(record: Any, table: TableInput, topic: TopicTable | None) -> dict[str, Any] | None:
-    """Deletes the row that a rejected message should have replaced. None if its key cannot be read either."""
+def _changes_of(
+    message: Any, table: TableInput, envelopes: Envelopes, topic: TopicTable | None
+) -> tuple[list[dict[str, Any]], Exception | None]:
+    """The changes that a message causes, and the error with which it fails. One that fails may still delete rows."""
     try:
-        tombstone = {**_fields_of(record, False, ()), 'value': None, 'isRejected': True}
-        return message_change(tombstone, table, Envelopes(), topic)
+        changes = message_changes(message, table, envelopes, topic)
+    except (ValueError, RecursionError) as error:
+        deletions = _deletions_of(message, table, topic)
+        if topic is not None:
+            topic.take_doubt()
+        return deletions, error
+    doubt = None if topic is None else topic.take_doubt()
+    return changes, ValueError(doubt) if doubt and 'isRejected' not in message else None
+
+
+def _deletions_of(message: Any, table: TableInput, topic: TopicTable | None) -> list[dict[str, Any]]:
+    """Deletes the row that a rejected message should have replaced, unless its key cannot be read either."""
+    try:
+        return message_changes({**message, 'value': None, 'isRejected': True}, table, Envelopes(), topic)
     except (ValueError, RecursionError):
-        return None
+        return []
 
 
 def sample_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool) -> tuple[bytes, dict[str, str]]:

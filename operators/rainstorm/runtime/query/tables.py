@@ -355,7 +355,7 @@ class QueryTables(ViewFeeder):
         state = TopicState(self.state, side, table.key, partial(self._has_taken_changes, side))
         topic = TopicTable(table, state, self._types(side) if self.state.binding.plan else {})
         rows = rows_of(messages, table, MESSAGES, is_csv=False, topic=topic)
-        topic.finish()
+        state.save()
         return rows
 
     def _has_taken_changes(self, side: int) -> bool:

@@ -3,6 +3,8 @@
 1. Its tables have a number of their own, because an edit may change the side and the URL of the topic.
 2. A deleted key is remembered, because an older message may follow from another partition. It is forgotten after a
    day, which is also how long Kafka keeps a tombstone by default, but not before every partition has passed its time.
+3. A key may write any number of rows. Those before its last are a linked list, so that adding one is a small change.
+   The entry `(key,)` has the identity of the first, and `(key, identity)` has a row's key and the next identity.
 """
 
 from __future__ import annotations
@@ -63,7 +65,7 @@ class TopicState:
         if summary is None or summary['key'] != tuple(key):
             summary = {'key': tuple(key), 'number': _unused_number(state, side), 'is complete': not has_rows()}
         self._summary = dict(summary)
-        self.rows, self.keys, self._deleted = map(state.table, _table_names(summary['number']))
+        self.rows, self.keys, self._deleted, self._earlier = map(state.table, _table_names(summary['number']))
         self.is_complete: bool = summary['is complete']
         self.findings: set[str] = set(summary.get('findings', ()))
         self.times: dict[Hashable, int] = dict(summary.get('times', {}))
@@ -76,6 +78,25 @@ class TopicState:
     def put_writes(self, key: Hashable, writes: Sequence[Write]) -> None:
         """Call `writes_of` first, which brings the key back into memory."""
         self.keys.put(key, tuple(map(tuple, writes)))
+
+    def add_earlier_row(self, key: Hashable, values: tuple[Any, ...]) -> None:  # (3)
+        row = identity_of(values)
+        if self._earlier.get((key, row)) is None:
+            self._earlier.put((key, row), (values, self._earlier.get((key,))))
+            self._earlier.put((key,), row)
+
+    def take_earlier_rows(self, key: Hashable) -> list[tuple[Any, ...]]:
+        """Removes and returns what `add_earlier_row` has stored for a key."""
+        rows = []
+        row = self._earlier.get((key,))
+        if row is not None:
+            self._earlier.delete((key,))
+        while row is not None:
+            values, following = self._earlier.get((key, row))
+            self._earlier.delete((key, row))
+            rows.append(values)
+            row = following
+        return rows
 
     def version_of(self, row: Hashable) -> Version | None:
         stored = self.rows.get(row)
@@ -117,7 +138,7 @@ class TopicState:
 
 
 def _table_names(number: int) -> list[str]:
-    return [f'{TOPIC_PREFIX}{number} {name}' for name in ('rows', 'keys', 'deleted')]
+    return [f'{TOPIC_PREFIX}{number} {name}' for name in ('rows', 'keys', 'deleted', 'earlier rows')]
 
 
 def _unused_number(state: StepState, side: int) -> int:

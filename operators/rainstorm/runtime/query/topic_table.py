@@ -5,9 +5,10 @@
 
 1. Within a partition, the later message is the newer one. Between partitions, it is the one with the higher timestamp.
    A timestamp that goes backwards counts as that of its row's previous message there, so both orders agree.
+   If the timestamps do not decide, the message that is read second is *doubtful*: it changes nothing, and fails.
 2. A row keeps its newest message. Rows are compared, and not keys, because one key may write many rows.
-3. A tombstone deletes the row that its key last wrote, unless another key has written that row since.
-4. If its key has written no row, it deletes the one that it names (`message_keys.py`), unless another key wrote it.
+3. A tombstone deletes every row that its key wrote, unless another key has written that row since.
+4. It also deletes the row that it names (`message_keys.py`), unless another key wrote it.
 5. A rejected message is like a tombstone, unless some key has written several rows: it may then be about any of them.
 """
 
@@ -18,7 +19,6 @@ from functools import lru_cache
 
 from ..._patterns import lazy_pattern
 from ..._report import shown
-from ..._warnings import warn
 from ...formats.values import Digits
 from .message_keys import KeyReader, field_name, identity_of
 from .topic_state import NO_TIME, TopicState, Write
@@ -35,10 +35,15 @@ if TYPE_CHECKING:
 # The findings about a topic, which are stored.
 _NAMING = 'naming keys'  # a key names the row that it wrote
 _OTHER = 'other keys'  # a key does not, or is null
-_SHARED = 'shared keys'  # a key has written several rows
-_UNMATCHED = 'unmatched tombstones'
+_SHARED = 'keys with several rows'
+_UNLISTED = 'shared keys'  # the same, found by a release that stored only the last of those rows
 
-_LATE_START = lazy_pattern(r'[?&]start=(?!earliest\b)')
+_ACCEPTS_ORDER = lazy_pattern(r'[?&]keyOrder=')
+_TIE = (
+    'another partition has a message of the same row, and their timestamps do not tell which is newer; '
+    'write the row again, or add keyOrder=true to the URL to let the message that is read last win'
+)
+_RESTART = 'to read the topic again, run the job with --restart'
 _INTEGER_TYPE = lazy_pattern(r'(u?int\d+|integer)$')
 _NUMBER = lazy_pattern(r'\s*[-+]?[\d.]+\s*$')
 
@@ -48,10 +53,10 @@ class TopicTable:
 
     def __init__(self, table: TableInput, state: TopicState, types: Mapping[str, str]) -> None:
         self.columns = tuple(types)
-        self._name = table.name
         self._reader = KeyReader(table)
         self._state = state
-        self._starts_late = bool(_LATE_START.search(getattr(table.origin, 'path', None) or ''))
+        self._accepts_ties = bool(_ACCEPTS_ORDER.search(getattr(table.origin, 'path', None) or ''))
+        self._doubt: str | None = None
         self._key_types = [types.get(field_name(types, name), '') for name in table.key]
 
     def put(self, message: Mapping[str, Any], change: Change) -> Change | None:
@@ -69,17 +74,19 @@ class TopicTable:
             time = max(time, version.time)  # (1)
         writes = [] if key is None else state.writes_of(key)
         is_live = True
+        if writer is not None and self._has_written_named_row(named):
+            state.findings.add(_SHARED)
         if not writes and writer is not None:  # a new key, without the cost of the general case
-            if self._has_written_named_row(named):
-                state.findings.add(_SHARED)
             state.keys.put(key, ((partition, time, self._reader.stored_values(change['after']), NO_TIME),))
         elif writes:
             own = _write_in(writes, partition)
             time = max(time, own.deleted_at)
             is_live = not self._has_newer_tombstone(writes, partition, time, is_named=writer is None)
             values = None if writer is None else self._reader.stored_values(change['after'])
-            if own.row is not None and identity_of(own.row) != row:
+            if any(identity_of(other) != row for other in _rows_in(writes, partition)):
                 state.findings.add(_SHARED)
+            if own.row is not None and identity_of(own.row) != row:
+                state.add_earlier_row(key, own.row)
             state.put_writes(key, _with(writes, Write(partition, max(time, own.time), values, own.deleted_at)))
         if version is not None and not self._follows(partition, time, version.partition, version.time):  # (2)
             return None
@@ -87,48 +94,54 @@ class TopicTable:
         if is_live:
             return change
         state.note_deleted(key, row)
-        self._warn_of_shared_keys()
         return self._deletion(self._reader.stored_values(change['after']))
 
-    def delete(self, message: Mapping[str, Any], is_rejected: bool) -> Change | None:
-        """The deletion that a tombstone causes, if any. Raises ValueError if it cannot be applied."""
+    def delete(self, message: Mapping[str, Any], is_rejected: bool) -> list[Change]:
+        """The deletions that a tombstone causes. Raises ValueError if it cannot be applied."""
         state = self._state
         if message['key'] is None:
             raise ValueError(f'the message has no key, so its {", ".join(self._reader.columns)} is unknown')
         partition, time = self._position(message)
         key, named = self._reader.identities(message['key'])
-        if is_rejected and _SHARED in state.findings:  # (5)
-            return None
+        if is_rejected and state.findings & {_SHARED, _UNLISTED}:  # (5)
+            return []
         writes = state.writes_of(key)
-        last = self._last_write(writes, partition, time, named)
+        if _UNLISTED in state.findings and _rows_in(writes, partition):
+            self._doubt = f'an earlier release stored only the last row of each key, so others may remain; {_RESTART}'
+        deletions = self._delete_written(key, writes, partition, time)  # (3)
+        if self._delete_row(named, key, None, partition, time):  # (4)
+            deletions.append(_delete_change(self._reader.fields(message['key'])))
+        version = state.version_of(named)
+        if deletions or writes or (version is not None and version.writer is None):
+            return deletions  # without any, it is repeated or outdated
+        if not state.is_complete and version is None:
+            return [self._delete_unknown(message['key'], named)]
+        return [] if is_rejected else self._delete_unmatched(message['key'], named)
+
+    def take_doubt(self) -> str | None:
+        """Call this after each message. It is why that must be a dead letter, although its changes count."""
+        doubt, self._doubt = self._doubt, None
+        return doubt
+
+    def _delete_written(self, key: Hashable, writes: Sequence[Write], partition: Hashable, time: int) -> list[Change]:
+        """Stores a tombstone, and deletes the rows that its key wrote before it."""
+        state = self._state
+        earlier = state.take_earlier_rows(key)
+        deleted = []
+        for values in (*earlier, *_rows_in(writes, partition)):
+            version = state.version_of(identity_of(values))
+            is_of_topic = version is not None and _share_topic(version.partition, partition)
+            if is_of_topic and self._delete_row(identity_of(values), key, key, partition, time):
+                deleted.append(values)
+        for values in earlier:
+            version = state.version_of(identity_of(values))
+            if version is not None and version.is_live and version.writer == key:
+                state.add_earlier_row(key, values)
         own = _write_in(writes, partition)
         tombstone = Write(partition, max(time, own.time), None, max(time, own.deleted_at))
-        cleared = [write._replace(row=None) if write is last else write for write in writes]
+        cleared = [write._replace(row=None) if write.row in deleted else write for write in writes]
         state.put_writes(key, _with(cleared, tombstone))
-        if last is not None and last.row is not None:  # (3)
-            self._warn_of_shared_keys()
-            is_deleted = self._delete_row(identity_of(last.row), key, key, partition, time)
-            return self._deletion(last.row) if is_deleted else None
-        if self._delete_row(named, key, None, partition, time):  # (4)
-            return _delete_change(self._reader.fields(message['key']))
-        version = state.version_of(named)
-        if writes or (version is not None and version.writer is None):  # it is repeated, or outdated
-            return None
-        if not state.is_complete and version is None:
-            return self._delete_unknown(message['key'], named)
-        return None if is_rejected else self._delete_unmatched(message['key'], named)
-
-    def finish(self) -> None:
-        """Call this after the batch."""
-        self._state.save()
-        if self._starts_late and _UNMATCHED in self._state.findings:
-            self._warn(
-                'unmatched before start',
-                'a tombstone had nothing to delete, because the table has only the messages after its start; '
-                'rows that earlier runs have loaded stay, so follow the topic to keep a table current',
-            )
-        elif {_OTHER, _UNMATCHED} <= self._state.findings:
-            self._warn_of_unmatched()
+        return list(map(self._deletion, deleted))
 
     def _position(self, message: Mapping[str, Any]) -> tuple[Hashable, int]:
         """The partition, with its topic if there are several, and the timestamp."""
@@ -144,16 +157,13 @@ class TopicTable:
         return partition, time
 
     def _follows(self, partition: Hashable, time: int, earlier_partition: Hashable, earlier_time: int) -> bool:
-        """Whether a message is newer than one that was read earlier (1). If nothing tells, the later one wins."""
+        """Whether a message is newer than one that was read earlier (1)."""
         if partition == earlier_partition:
             return True
         if time == earlier_time or time == NO_TIME:
-            self._warn(
-                'tie',
-                'two messages of one row are in different partitions, and their timestamps do not tell which is '
-                'newer, so the one that was read last wins; to settle that, write the row again',
-            )
-            return True
+            if not self._accepts_ties:
+                self._doubt = _TIE
+            return self._accepts_ties
         return time > earlier_time
 
     def _has_written_named_row(self, named: Hashable) -> bool:
@@ -167,18 +177,6 @@ class TopicTable:
             if applies and not self._follows(partition, time, write.partition, write.deleted_at):
                 return True
         return False
-
-    def _last_write(self, writes: Sequence[Write], partition: Hashable, time: int, named: Hashable) -> Write | None:
-        """The message of a key that precedes its tombstone. None if that wrote the row which the key names."""
-        earlier = []
-        for write in writes:
-            if _share_topic(write.partition, partition) and self._follows(partition, time, write.partition, write.time):
-                earlier.append(write)
-        last = max(earlier, key=lambda write: (write.time, write.partition == partition), default=None)
-        version = self._state.version_of(named)
-        if last is None or version is None or version.writer is not None:
-            return last
-        return None if version.is_live and last.time < version.time <= time else last
 
     def _delete_row(self, row: Hashable, key: Hashable, writer: Hashable, partition: Hashable, time: int) -> bool:
         """The row keeps the position of its message, so a newer one with another key can still write it."""
@@ -194,29 +192,25 @@ class TopicTable:
     def _delete_unknown(self, key: Any, named: Hashable) -> Change:
         """For a tombstone whose row an earlier release may have read. Only its name can find that."""
         unknown = 'an earlier release began this job, and did not store which row each key wrote'
-        remedy = 'to read the topic again, run the job with --restart'
         fields = self._reader.fields(key)
         if named is None or self._state.findings & {_NAMING, _OTHER} == {_OTHER} or not self._fits(fields):
-            raise ValueError(f'the tombstone of {shown(key)} cannot be applied, because {unknown}; {remedy}')
+            raise ValueError(f'the tombstone of {shown(key)} cannot be applied, because {unknown}; {_RESTART}')
         if self._state.findings & {_NAMING, _OTHER} != {_NAMING}:
             columns = ', '.join(self._reader.columns)
             problem = f'the tombstone of {shown(key)} deletes only a row with that {columns}, because {unknown}'
-            self._warn('earlier release', f'{problem}; if the keys are spelled otherwise, {remedy}')
+            self._doubt = f'{problem}; if the keys are spelled otherwise, {_RESTART}'
         return _delete_change(fields)
 
-    def _delete_unmatched(self, key: Any, named: Hashable) -> Change | None:
+    def _delete_unmatched(self, key: Any, named: Hashable) -> list[Change]:
         """For a key that has written no row. Raises ValueError if all others name their rows, and this one cannot."""
-        findings = self._state.findings
-        keys_name_rows = findings & {_NAMING, _OTHER} == {_NAMING}
+        keys_name_rows = self._state.findings & {_NAMING, _OTHER} == {_NAMING}
         if named is None and keys_name_rows:
             self._reader.fields(key)  # it explains a key that is not even an object
             raise ValueError(f'the key {shown(key)} has written no row, and has no {", ".join(self._reader.columns)}')
-        findings.add(_UNMATCHED)
-        if named is None or not self._fits(fields := self._reader.fields(key)):
-            self._warn_of_unmatched()
-            return None
+        if not keys_name_rows or not self._fits(fields := self._reader.fields(key)):
+            return []
         # The key is then a value of its column, whose type decides whether +49 is the row 49.
-        return _delete_change(fields) if keys_name_rows else None
+        return [_delete_change(fields)]
 
     def _fits(self, fields: Mapping[str, Any]) -> bool:
         typed_values = zip(self._key_types, self._reader.values(fields))
@@ -225,24 +219,6 @@ class TopicTable:
 
     def _deletion(self, values: Sequence[Any]) -> Change:
         return _delete_change(dict(zip(self._reader.columns, values)))
-
-    def _warn_of_unmatched(self) -> None:
-        self._warn(
-            'unmatched',
-            'a tombstone came before any row of its key, so it had nothing to delete. That is normal after '
-            'compaction, or if the key has moved; otherwise, give it the same key as the message of its row',
-        )
-
-    def _warn_of_shared_keys(self) -> None:
-        if _SHARED in self._state.findings:
-            self._warn(
-                'shared keys',
-                'messages with one key have written several rows, and a tombstone deletes only the last of them. '
-                "Compaction drops the others too, so declare the columns of the messages' key as the table's key",
-            )
-
-    def _warn(self, topic: str, message: str) -> None:
-        warn(f'{self._name} {topic}', f'{self._name}: {message}')
 
 
 def _delete_change(key: dict[str, Any]) -> Change:
@@ -254,6 +230,11 @@ def _write_in(writes: Sequence[Write], partition: Hashable) -> Write:
         if write.partition == partition:
             return write
     return Write(partition, NO_TIME, None, NO_TIME)
+
+
+def _rows_in(writes: Sequence[Write], partition: Hashable) -> list[tuple[Any, ...]]:
+    """The rows of these writes that are in the topic of `partition`."""
+    return [write.row for write in writes if write.row is not None and _share_topic(write.partition, partition)]
 
 
 def _with(writes: Sequence[Write], new: Write) -> list[Write]:

@@ -9,12 +9,7 @@
  * If the task has `readers`, they fetch the partitions that have a backlog (`lent-partitions.ts`).
  */
 import { present } from '../../../core/index.ts';
-import {
-  isReadAsUpserts,
-  needsKeyOrder,
-  replacesRowsByKey,
-  sourceTableOf,
-} from '../../../job/index.ts';
+import { isReadAsUpserts, needsKeyOrder } from '../../../job/index.ts';
 import { ByteSink } from '../../../kernels/index.ts';
 import type {
   Source,
@@ -30,9 +25,8 @@ import { Gaps } from './gaps.ts';
 import { GroupPublisher } from './group-publisher.ts';
 import { KeyOrder } from './key-order.ts';
 import { LentPartitions } from './lent-partitions.ts';
-import { type Decoded, MessageDecoder } from './message-decoder.ts';
+import { type Decoded, MessageDecoder, shownKey } from './message-decoder.ts';
 import { messagesBefore, type ReadMessages } from './messages-before.ts';
-import { orderWarning } from './order-warnings.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import { readRange } from './read-range.ts';
 import { routeDecoded } from './route-decoded.ts';
@@ -89,7 +83,6 @@ export class KafkaSource implements Source {
   #isWaiting = false;
   /** Ranges and the source's own messages take turns, so that neither starves the other. */
   #isTurnOfRange = false;
-  #hasSeenTombstone = false;
   #steppedAt = Number.NEGATIVE_INFINITY;
 
   static async open(context: Context, task: SourceOptions): Promise<KafkaSource> {
@@ -125,12 +118,13 @@ export class KafkaSource implements Source {
     this.#position = from;
     this.position = storePosition(context, from);
     this.#offsets = new Map(ranges.map(({ topic, offsets }) => [topic.name, offsets]));
-    this.#decoder = new MessageDecoder(context, sourceTableOf(task.plan.spec, task.index));
+    this.#decoder = MessageDecoder.ofTask(context, task);
     this.#needsOrder = needsOrder(context, task);
     // A query over upserts does not need the order, but has fewer results to retract with it.
     const prefersOrder = isReadAsUpserts(task.plan.spec, task.index) && spec.splits === undefined;
     const keepsOrder = this.#needsOrder || (prefersOrder && context.options.keyOrder !== false);
-    this.#keyOrder = keepsOrder ? new KeyOrder(context.clock) : null;
+    const rejects = this.#needsOrder && context.options.keyOrder === undefined;
+    this.#keyOrder = keepsOrder ? new KeyOrder(context.clock, { rejects }) : null;
     const changed = (): void => {
       if (!this.#isWaiting) return;
       this.#isWaiting = false;
@@ -197,7 +191,7 @@ export class KafkaSource implements Source {
     const reader = this.#reader;
     reader.throwIfFailed();
     this.#lent?.throwIfFailed();
-    await this.#reportDisorders();
+    await this.#reportLongWait();
     const step = this.#read(first, Math.min(most, STEP_RECORDS));
     if (step !== null) return step.finally(() => this.#lent?.ask(most));
     this.#lent?.ask(most);
@@ -248,8 +242,7 @@ export class KafkaSource implements Source {
   }
 
   async #readRange(queue: PartitionQueue, first: number): Promise<SourceRecords> {
-    const { step, hasTombstones } = present(this.#lent, 'the queue is lent').take(queue, first);
-    await this.#reportTombstones(hasTombstones);
+    const step = present(this.#lent, 'the queue is lent').take(queue, first);
     return this.#advance(this.splits === undefined ? step : { ...step, split: splitOf(queue) });
   }
 
@@ -309,8 +302,6 @@ export class KafkaSource implements Source {
 
   async #step(first: number, decoded: Decoded): Promise<SourceRecords> {
     this.#reader.resume();
-    await this.#reportTombstones(this.#decoder.hasSkippedTombstones);
-    await this.#reportDisorders();
     const step = await routeDecoded(this.#task, first, { ...decoded, text: decoded.text.take() });
     return this.#advance({ ...step, rejected: decoded.rejected });
   }
@@ -330,21 +321,15 @@ export class KafkaSource implements Source {
     return step;
   }
 
-  /** A record is only a value, so a table that is kept by key misses the deletions. */
-  async #reportTombstones(wereSkipped: boolean): Promise<void> {
-    if (this.#hasSeenTombstone || !wereSkipped) return;
-    this.#hasSeenTombstone = true;
-    if (!replacesRowsByKey(this.#task.plan.spec, this.#task.index)) return;
-    const remedy =
-      'to apply them, name the topic in a query and declare its key, or read it with envelope=True';
-    const message = `${this.name} has tombstones, which are skipped, so their rows are not deleted; ${remedy}`;
-    await this.#task.warn?.({ topic: `tombstones of ${this.name}`, message });
-  }
-
-  async #reportDisorders(): Promise<void> {
-    if (!this.#needsOrder) return;
-    for (const disorder of this.#keyOrder?.takeDisorders() ?? [])
-      await this.#task.warn?.(orderWarning(this.name, disorder));
+  async #reportLongWait(): Promise<void> {
+    const wait = this.#keyOrder?.takeLongWait();
+    if (wait === undefined || !this.#needsOrder) return;
+    const { queue, message, other } = wait;
+    const subject = `the message with the key ${shownKey(message)} at offset ${message.offset} of partition ${queue.index}`;
+    await this.#task.warn?.({
+      topic: `waiting keys of ${this.name}`,
+      message: `${this.name}: the job waits for an open transaction in partition ${other.index}, which withholds an older version of ${subject}; commit or abort that transaction`,
+    });
   }
 
   #updateSplits(): void {

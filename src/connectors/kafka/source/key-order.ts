@@ -12,8 +12,10 @@
  * 4. A partition that is caught up holds back only the keys that its open transaction withholds,
  *    because a busy producer nearly always has one.
  * 5. Wrong timestamps can defeat (2): one that is too high delays the rest of its partition. So each
- *    message is checked against the last one of its key, and a wrong order is reported. After a
+ *    message is checked against the last one of its key, and rejected unless it is newer. After a
  *    restart, the check begins with the messages just before the stored position.
+ * 6. That last message may have left the memory. Once a key has been seen to move, a message that
+ *    could be older than such a one is rejected too.
  */
 import type { Clock } from '../../../core/index.ts';
 import type { StoredMessage } from '../client/record-batch.ts';
@@ -35,30 +37,32 @@ interface Waiting {
   readonly time: number;
 }
 
-/**
- * - `outdated`: a message of the same key from the partition `other` was read first, and is not older.
- * - `unchecked`: such a message may be among the keys that are no longer in memory.
- * - `waiting`: the message has waited long for the open transaction in `other`.
- */
-export type Disorder = Pick<Waiting, 'queue' | 'message'> &
-  (
-    | { readonly kind: 'outdated' | 'waiting'; readonly other: PartitionQueue }
-    | { readonly kind: 'unchecked' }
-  );
+/** A message that has waited long for the open transaction in `other`. */
+export interface LongWait extends Pick<Waiting, 'queue' | 'message'> {
+  readonly other: PartitionQueue;
+}
+
+export interface KeyOrderOptions {
+  /** False if the user accepts whatever order the timestamps give, or the job does not rely on it. */
+  readonly rejects: boolean;
+  readonly recent?: RecentKeys;
+}
 
 export class KeyOrder {
   readonly #clock: Pick<Clock, 'wall'>;
   readonly #recent: RecentKeys;
-  readonly #seenKinds = new Set<Disorder['kind']>();
-  #disorders: Disorder[] = [];
+  readonly #rejects: boolean;
+  #hasSeenMove = false;
+  #longWait: LongWait | 'reported' | null = null;
   #group = 0;
   /** The messages that need not wait (2), oldest first, and the first that is not released. */
   #due: Waiting[] = [];
   #next = 0;
   #waitingSince = Number.POSITIVE_INFINITY;
 
-  constructor(clock: Pick<Clock, 'wall'>, recent = new RecentKeys()) {
+  constructor(clock: Pick<Clock, 'wall'>, { rejects, recent = new RecentKeys() }: KeyOrderOptions) {
     this.#clock = clock;
+    this.#rejects = rejects;
     this.#recent = recent;
   }
 
@@ -69,16 +73,18 @@ export class KeyOrder {
       recent.droppedTime = Math.max(recent.droppedTime, messages[0].time);
     for (const { key, time } of messages) {
       const last = recent.get(key);
+      this.#hasSeenMove ||= last !== undefined && hasMoved(last, queue);
       if (last === undefined) recent.add(key, { queue, time, group: this.#group });
       else if (time > last.time) Object.assign(last, { queue, time });
     }
   }
 
-  /** The first disorder of each kind, once. Report them before the released messages are logged. */
-  takeDisorders(): Disorder[] {
-    const disorders = this.#disorders;
-    this.#disorders = [];
-    return disorders;
+  /** The first long wait, once. */
+  takeLongWait(): LongWait | undefined {
+    const wait = this.#longWait;
+    if (wait === null || wait === 'reported') return undefined;
+    this.#longWait = 'reported';
+    return wait;
   }
 
   /** Releases the next group, if the last one has been taken. Call it before each `take`. */
@@ -89,6 +95,7 @@ export class KeyOrder {
       this.#due = this.#findDue(queues);
       this.#next = 0;
     }
+    for (const queue of queues) queue.disordered.clear();
     this.#group += 1;
     this.#recent.trim();
     for (; this.#next < this.#due.length; this.#next++) {
@@ -105,24 +112,25 @@ export class KeyOrder {
   }
 
   #addKey(key: string, queue: PartitionQueue, message: StoredMessage): void {
-    if (message.time < this.#recent.droppedTime) this.#note({ kind: 'unchecked', queue, message });
+    if (this.#rejects && this.#hasSeenMove && message.time < this.#recent.droppedTime) {
+      const problem =
+        'keys move between partitions, and it is older than many messages that were read first';
+      queue.disordered.set(message.offset, problem); // (6)
+      return;
+    }
     this.#recent.add(key, { queue, time: message.time, group: this.#group });
   }
 
   #updateKey(last: LastMessage, queue: PartitionQueue, message: StoredMessage): void {
-    const hasMoved = last.queue !== queue && last.queue.topic === queue.topic;
-    if (hasMoved && message.time <= last.time) {
-      this.#note({ kind: 'outdated', queue, message, other: last.queue }); // (5)
+    this.#hasSeenMove ||= hasMoved(last, queue);
+    if (this.#rejects && hasMoved(last, queue) && message.time <= last.time) {
+      const problem = `it is no newer than one in partition ${last.queue.index} that was read first`;
+      queue.disordered.set(message.offset, problem); // (5)
+      return;
     }
     last.time = last.queue === queue ? Math.max(last.time, message.time) : message.time;
     last.queue = queue;
     last.group = this.#group;
-  }
-
-  #note(disorder: Disorder): void {
-    if (this.#seenKinds.has(disorder.kind)) return;
-    this.#seenKinds.add(disorder.kind);
-    this.#disorders.push(disorder);
   }
 
   #findDue(queues: readonly PartitionQueue[]): Waiting[] {
@@ -159,7 +167,7 @@ export class KeyOrder {
       const withheld = message.key && oldest.get(message.key.toString('latin1'));
       if (!withheld || withheld.queue === queue || withheld.time >= message.time) continue;
       if (place === 0 && this.#clock.wall() - this.#waitingSince > PATIENCE_MS)
-        this.#note({ kind: 'waiting', queue, message, other: withheld.queue });
+        this.#longWait ??= { queue, message, other: withheld.queue };
       return sorted.slice(0, place);
     }
     return sorted;
@@ -170,4 +178,8 @@ export class KeyOrder {
     if (Number.isFinite(queue.end)) return queue.fetchOffset < queue.end;
     return !queue.isCaughtUp || queue.fetchedAt < this.#waitingSince - CAUGHT_UP_MS; // (4)
   }
+}
+
+function hasMoved(last: LastMessage, queue: PartitionQueue): boolean {
+  return last.queue !== queue && last.queue.topic === queue.topic;
 }

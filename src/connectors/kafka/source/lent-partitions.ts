@@ -93,14 +93,11 @@ export class LentPartitions {
   }
 
   /** The range of `queue` as a step. The queue's position moves past it. */
-  take(
-    queue: PartitionQueue,
-    first: number,
-  ): { readonly step: SourceRecords; readonly hasTombstones: boolean } {
+  take(queue: PartitionQueue, first: number): SourceRecords {
     const range = present(this.#fetched.get(queue), 'its range has been fetched');
     this.#fetched.delete(queue);
     const report = range.report as RangeReport;
-    const { next, storedBytes, rejected, hasTombstones } = report;
+    const { next, storedBytes, rejected } = report;
     const step = { ...range.step(first), rejected };
     const hasAdvanced = next > queue.fetchOffset;
     if (step.count > 0) {
@@ -112,7 +109,7 @@ export class LentPartitions {
     queue.hasOpenTransaction = report.hasOpenTransaction;
     if (hasAdvanced && this.#hasBacklog(queue)) this.#waiting.push(queue);
     else this.#giveBack(queue);
-    return { step, hasTombstones };
+    return step;
   }
 
   get #hasEventTime(): boolean {

@@ -5,21 +5,24 @@
  *   {"key":"a","value":{"n":1},"headers":[],"time":"...","partition":0,"offset":7}
  *
  * A key or value with a registered schema, such as Avro, is converted to JSON. A message that
- * cannot be decoded is rejected, and becomes a dead letter.
+ * cannot be decoded is rejected, and becomes a dead letter. So is one that `KeyOrder` cannot put
+ * in order, and a tombstone whose row the job would keep, because it reads only values.
  */
 import {
   type DataType,
   type FieldTypes,
   formatType,
+  replacesRowsByKey,
   type SourceSpec,
   type SourceTable,
+  sourceTableOf,
 } from '../../../job/index.ts';
 import { type ByteSink, textOfBytes } from '../../../kernels/index.ts';
 import { addOffset, LINE_BYTES_MAX, type OffsetRun } from '../../../tuples/index.ts';
 import type { ConnectorContext, DeclaredFields, RegisteredFields } from '../../connector.ts';
 import { BadData, within } from '../../schemas/bad-data.ts';
-import { oneLineJson } from '../../schemas/json-bytes.ts';
-import type { RejectedRecord } from '../../source.ts';
+import { memberOf, oneLineJson } from '../../schemas/json-bytes.ts';
+import type { RejectedRecord, SourceOptions } from '../../source.ts';
 import {
   type DataFormat,
   formatsOf,
@@ -42,6 +45,7 @@ const LF = 10;
  */
 const SCHEMA_MESSAGES = 4;
 const DECODED_BYTES = 16 * 1024 * 1024;
+const SHOWN_KEY_BYTES = 60;
 const ANY: DataType = { kind: 'json' };
 
 export interface Decoded {
@@ -73,19 +77,42 @@ interface TypedRun {
   readonly types: FieldTypes;
 }
 
+interface DecodedMessage {
+  readonly key: Buffer | null;
+  readonly line: Buffer;
+}
+
+interface DecoderOptions {
+  /** What a query expects of the values. */
+  readonly table?: SourceTable | null;
+  readonly rejectsTombstones?: boolean;
+}
+
 export class MessageDecoder {
   readonly #context: ConnectorContext<KafkaSourceOptions, SourceSpec>;
   /** With a pattern, an envelope names its topic. */
   readonly #hasTopics: boolean;
   readonly #formats: Record<Part, DataFormat>;
   readonly #schemas: Partial<Record<Part, SourceSchemas>> = {};
+  readonly #rejectsTombstones: boolean;
+  /** While tombstones are rejected: by partition, the key that its last record has deleted, if any. */
+  readonly #deletedKeys = new Map<string, string | null>();
   #tombstones = 0;
 
-  /** @param table what a query expects of the values */
+  static ofTask(
+    context: ConnectorContext<KafkaSourceOptions, SourceSpec>,
+    { plan: { spec }, index }: Pick<SourceOptions, 'plan' | 'index'>,
+  ): MessageDecoder {
+    const { envelope, tombstones } = context.options;
+    const rejectsTombstones = !envelope && tombstones !== 'skip' && replacesRowsByKey(spec, index);
+    return new MessageDecoder(context, { table: sourceTableOf(spec, index), rejectsTombstones });
+  }
+
   constructor(
     context: ConnectorContext<KafkaSourceOptions, SourceSpec>,
-    table: SourceTable | null = null,
+    { table = null, rejectsTombstones = false }: DecoderOptions = {},
   ) {
+    this.#rejectsTombstones = rejectsTombstones;
     const { options, spec } = context;
     this.#context = context;
     this.#hasTopics = isPattern(parseUrl(context.url).topic);
@@ -151,10 +178,6 @@ export class MessageDecoder {
     return found && agree && fields.length > 0 ? { schemaId: found.id, types } : null;
   }
 
-  get hasSkippedTombstones(): boolean {
-    return this.#tombstones > 0;
-  }
-
   logSkipped(): void {
     if (this.#tombstones === 0) return;
     const { log, url } = this.#context;
@@ -166,10 +189,15 @@ export class MessageDecoder {
 
   #convert(queue: PartitionQueue, messages: readonly StoredMessage[], decoded: Decoded): void {
     const partition = `${queue.topic}/${queue.index}`;
+    let last: DecodedMessage | null = null;
     for (const message of messages) {
       const record = decoded.count;
       try {
-        this.#add(this.#line(queue, message), message, decoded);
+        if (this.#rejectsTombstones && message.value === null)
+          checkTombstone(message, last ? deletedKey(last) : this.#deletedKeys.get(partition));
+        const line = this.#inOrder(queue, message);
+        if (line !== null) last = { key: message.key, line };
+        this.#add(line, message, decoded);
       } catch (error) {
         if (!(error instanceof BadData)) throw error;
         const offset = `${partition}@${message.offset}`;
@@ -187,6 +215,17 @@ export class MessageDecoder {
       if (decoded.offsets && decoded.count > record)
         addOffset(decoded.offsets, [record, partition, message.offset]);
     }
+    if (this.#rejectsTombstones && last) this.#deletedKeys.set(partition, deletedKey(last));
+  }
+
+  /** As `#line`, but it also rejects a message that may be older than one of its key before it. @throws BadData */
+  #inOrder(queue: PartitionQueue, message: StoredMessage): Buffer | null {
+    const disorder = queue.disordered.get(message.offset);
+    const line = this.#line(queue, message);
+    if (line === null || disorder === undefined) return line;
+    throw new BadData(
+      `the message with the key ${shownKey(message)} may be outdated, because ${disorder}; check the producers' timestamps and write the key again, or add keyOrder=true to the URL to let the message that is read last win`,
+    );
   }
 
   #add(line: Buffer | null, message: Parts, decoded: Decoded): void {
@@ -307,6 +346,24 @@ export class MessageDecoder {
     if (timeField !== undefined) fields.push([timeField, 'timestamptz']);
     return Object.fromEntries(fields);
   }
+}
+
+/** Debezium follows each deletion, which the job has got as a value, with a tombstone. Any other is lost. @throws BadData */
+function checkTombstone(message: StoredMessage, deleted: string | null = null): void {
+  if (message.key?.toString('latin1') === deleted) return;
+  throw new BadData(
+    `the tombstone of the key ${shownKey(message)} cannot delete its row, because the job reads only values; to apply tombstones, name the topic in a query and declare its key, or read it with envelope=True; to ignore them, add tombstones=skip to its URL`,
+  );
+}
+
+/** The key of a message that is one of Debezium's deletions; null for any other. */
+function deletedKey({ key, line }: DecodedMessage): string | null {
+  const isDeletion = memberOf(memberOf(line, 'payload') ?? line, 'op')?.toString() === '"d"';
+  return isDeletion && key !== null ? key.toString('latin1') : null;
+}
+
+export function shownKey({ key }: StoredMessage): string {
+  return JSON.stringify(key?.subarray(0, SHOWN_KEY_BYTES).toString() ?? null);
 }
 
 /** A signed integer in big-endian order. @throws BadData */

@@ -31,6 +31,8 @@ export class PartitionQueue {
   isLent = false;
   /** How many messages `take` may return, if `KeyOrder` decides that. */
   released: number | null = null;
+  /** By offset, why `KeyOrder` wants a released message to become a dead letter. */
+  readonly disordered = new Map<number, string>();
   #batches: Batch[] = [];
   /** The messages that `peek` has removed from the batches. */
   #ahead: StoredMessage[] = [];

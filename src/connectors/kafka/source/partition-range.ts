@@ -37,7 +37,6 @@ export interface RangeReport {
   /** The size of the batches up to `next`, as the broker stores them. */
   readonly storedBytes: number;
   readonly rejected: readonly RejectedRecord[];
-  readonly hasTombstones: boolean;
 }
 
 /** The spans of `count` records that are numbered from 0. */

@@ -10,7 +10,6 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { crc32 } from '../../../core/index.ts';
-import { sourceTableOf } from '../../../job/index.ts';
 import { ByteSink } from '../../../kernels/index.ts';
 import { addOffset, type OffsetRun } from '../../../tuples/index.ts';
 import { temporary } from '../../external/errors.ts';
@@ -78,7 +77,7 @@ export class KafkaRangeReader implements RangeReader {
     this.#context = context;
     this.#task = task;
     this.#cluster = cluster;
-    this.#decoder = new MessageDecoder(context, sourceTableOf(task.plan.spec, task.index));
+    this.#decoder = MessageDecoder.ofTask(context, task);
     this.#gaps = new Gaps(context, task);
   }
 
@@ -135,7 +134,6 @@ export class KafkaRangeReader implements RangeReader {
       hasOpenTransaction: queue.hasOpenTransaction,
       storedBytes: fetchedBytes - queue.bufferedBytes || fetchedBytes,
       rejected: decoded.rejected,
-      hasTombstones: this.#decoder.hasSkippedTombstones,
     };
     return { records: this.#records({ ...decoded, text }), bytes: text.length, range, report };
   }
