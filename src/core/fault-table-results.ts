@@ -27,6 +27,11 @@ export const resultFaults = {
     exit: 1,
     says: 'cannot write a result of {stage} as a CSV or Parquet row, because it is not a dictionary: {result}; return dictionaries, or write JSON Lines instead',
   },
+  RESULT_LACKS_KEY: {
+    domain: 'user',
+    exit: 1,
+    says: 'a result of {stage} lacks the field {field}, by which its sink keeps the last result: {result}; add the field, filter such results out, or correct `keyBy`',
+  },
   RESULT_FIELD_LATE: {
     domain: 'user',
     exit: 1,

@@ -276,6 +276,7 @@ export {
   matchesKeysByValue,
   ownsRows,
   readsNewFiles,
+  requiredKeyFields,
   type SinkRef,
   sinkAt,
   sinkSpecs,
@@ -392,7 +393,12 @@ export {
   sourceTableOf,
 } from './query-projection.ts';
 export { INLINE_QUERY, isQuery, isQueryJob } from './query-stage.ts';
-export { isReadAsUpserts, needsKeyOrder, replacesRowsByKey } from './query-upserts.ts';
+export {
+  isReadAsUpserts,
+  lastRecordWins,
+  needsKeyOrder,
+  replacesRowsByKey,
+} from './query-upserts.ts';
 export { type ConsumedLog, type RebuiltJob, readRebuilt, rebuiltFileName } from './rebuilt-job.ts';
 export { recordsFiltered, recordsIn, recordsOut, surplusInputs } from './record-counts.ts';
 export { recordTypes } from './record-types.ts';

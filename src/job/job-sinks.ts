@@ -1,7 +1,7 @@
 /** The sinks of a job, one at a time: code that reads or writes results is given a `JobSink`. */
 
 import { present } from '../core/index.ts';
-import type { SinkSpec } from './endpoint-specs.ts';
+import { type FieldRef, NO_FIELD, type SinkSpec } from './endpoint-specs.ts';
 import { traitsOf } from './endpoint-traits.ts';
 import type { JobSpec } from './job-spec.ts';
 
@@ -70,6 +70,12 @@ export function withSinks(spec: JobSpec, sinks: readonly SinkSpec[]): JobSpec {
 /** Whether a result replaces or deletes the earlier one with its key. Any other sink only appends. */
 export function isUpsert({ keep }: Pick<SinkSpec, 'keep'>): boolean {
   return keep === 'last';
+}
+
+/** The fields without which a result would replace others in a file. An external system rejects such a result itself. */
+export function requiredKeyFields(sink: SinkSpec): readonly FieldRef[] {
+  const isKeyedFile = isUpsert(sink) && sink.connector === undefined;
+  return isKeyedFile ? sink.keyBy.filter((field) => field !== NO_FIELD) : [];
 }
 
 /** The `kind` of the connector that writes a local folder. */

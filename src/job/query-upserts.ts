@@ -4,6 +4,7 @@ import { isUpsert, type JobSink, sinksOf } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
 import { originOf } from './mirrors.ts';
 import { queriesOf } from './queries.ts';
+import { queryBefore } from './query-before.ts';
 
 /** Whether only a query reads source number `source`, and each of its messages replaces the row of its key. */
 export function isReadAsUpserts(spec: JobSpec, source: number): boolean {
@@ -20,21 +21,37 @@ export function isReadAsUpserts(spec: JobSpec, source: number): boolean {
  * right in any order.
  */
 export function needsKeyOrder(spec: JobSpec, source: number): boolean {
+  return reliesOnKeyOrder(spec, source, sinksOf({ id: '', spec }));
+}
+
+/** The same, but false if a query groups them first, so that a record out of order may well change nothing. */
+export function lastRecordWins(spec: JobSpec, source: number): boolean {
+  return reliesOnKeyOrder(spec, source, sinksOfRecords(spec));
+}
+
+function reliesOnKeyOrder(spec: JobSpec, source: number, sinks: readonly JobSink[]): boolean {
   if (isListed(spec, source, 'changeTopics') || isListed(spec, source, 'keyedTopics')) return true;
   if (isReadAsUpserts(spec, source)) return false;
   const replacesRows = (output: JobSink): boolean =>
     output.sink.ofQuery
       ? spec.sources[source].splits === undefined && copiesByKey(output, source)
       : (output.sink.apply || isUpsert(output.sink)) && sinkFollowsSource(output, source);
-  return sinksOf({ id: '', spec }).some(replacesRows) || asOfJoinFollowsSource(spec, source);
+  return sinks.some(replacesRows) || asOfJoinFollowsSource(spec, source);
 }
 
 /** Whether the records of source number `source` replace rows by key, and are no changes that could delete one. */
 export function replacesRowsByKey(spec: JobSpec, source: number): boolean {
   if (isListed(spec, source, 'changeTopics')) return false;
-  const upserting = sinksOf({ id: '', spec }).filter(({ sink }) => !sink.apply);
+  const upserting = sinksOfRecords(spec).filter(({ sink }) => !sink.apply);
   return (
     isListed(spec, source, 'keyedTopics') || upserting.some((output) => copiesByKey(output, source))
+  );
+}
+
+/** The sinks, without those that get the groups of a query. */
+function sinksOfRecords(spec: JobSpec): JobSink[] {
+  return sinksOf({ id: '', spec }).filter(
+    (output) => !(output.sink.ofQuery && queryBefore(output)?.query.plan?.key),
   );
 }
 

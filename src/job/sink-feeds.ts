@@ -20,7 +20,14 @@ import { type FieldRef, NO_FIELD } from './endpoint-specs.ts';
 import type { StoredTraits } from './endpoint-traits.ts';
 import { isTable, traitsOf } from './endpoint-traits.ts';
 import { inputsOf } from './job-graph.ts';
-import { isUpsert, type JobSink, logFormat, matchesKeysByValue, sinksOf } from './job-sinks.ts';
+import {
+  isUpsert,
+  type JobSink,
+  logFormat,
+  matchesKeysByValue,
+  requiredKeyFields,
+  sinksOf,
+} from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
 
 /** A form other than JSON in which results may be logged; see `kernels/encodings.ts`. */
@@ -52,6 +59,8 @@ export interface SinkFeed {
   readonly forwarded: boolean;
   /** The sinks have no key, so a deletion removes one copy of a whole row. */
   readonly isBag?: true;
+  /** A result that lacks one of these fields must fail. */
+  readonly required?: readonly string[];
   /** The fields that identify the record to delete, or the reason why the output cannot delete. */
   readonly key: readonly FieldRef[] | string;
 }
@@ -94,6 +103,11 @@ function feedOf(spec: JobSpec, { stage, sinks }: Output): SinkFeed {
   const plugIns = sinks.flatMap(({ sink: { connector } }) =>
     connector?.traits ? [[connector.kind, connector.traits] as const] : [],
   );
+  const required = new Set(
+    sinks
+      .flatMap(({ sink }) => (sink.ofQuery ? [] : requiredKeyFields(sink)))
+      .filter((field) => typeof field === 'string'),
+  );
   return {
     controls,
     typed,
@@ -104,6 +118,7 @@ function feedOf(spec: JobSpec, { stage, sinks }: Output): SinkFeed {
     ...(encoding && partitionBy && { partitionBy }),
     connectors: [...connectors],
     ...(plugIns.length > 0 && { traits: Object.fromEntries(plugIns) }),
+    ...(required.size > 0 && { required: [...required] }),
     forwarded: first.stage !== stage,
     key: deletionKey(spec, sinks, controls),
   };

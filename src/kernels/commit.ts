@@ -38,6 +38,8 @@ export interface AnswerFault {
   readonly line: string;
   /** it is an answer, but has no fields for the columns of a table */
   readonly lacksFields?: boolean;
+  /** it is an answer, but lacks this field of the sink's key */
+  readonly lacksKey?: string | number;
 }
 
 export interface Committed {

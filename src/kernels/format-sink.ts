@@ -17,7 +17,7 @@
  * One line per output, in the order of the answers; keys and values hold no newline, because answers
  * cannot. The json line is what `JSON.stringify` gives for the decoded strings.
  */
-import { assert, unsetBytes } from '../core/index.ts';
+import { assert, present, unsetBytes } from '../core/index.ts';
 import type { FieldRef, LogFormat, ResultEncoding, SinkFormat } from '../job/index.ts';
 import { columns, type GivenAnswers, parseAnswers } from './answers.ts';
 import { type AnswerFault, answerFault } from './commit.ts';
@@ -49,6 +49,8 @@ export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
   readonly compressesCopy?: boolean;
   /** In a keyed log: the fields of a value that are its key; none: the key of the answer. */
   readonly keyBy?: readonly FieldRef[];
+  /** A value that lacks one of these fields is a fault. */
+  readonly requiresKey?: boolean;
   /** Equal numbers and equal instants in these fields are one key. */
   readonly keysByValue?: boolean;
   /** Every key of a keyed log is empty, because its reader takes the key from the row. */
@@ -198,6 +200,8 @@ function formatEach(
     else if (args.log === 'keyed') {
       if (fields !== null && args.keysByValue) fields.byValue = writer.instantsIn(args.keyBy);
       fields?.take(answers, at, end);
+      if (args.requiresKey && fields?.missing.some(Boolean))
+        return withoutKey(args, answers, i, fields);
       if (fields === null) appendTsv(out, answers, c.keyAt[i], c.keyEnd[i]);
       else appendTsv(out, fields.from, fields.at, fields.end);
       appendByte(TAB);
@@ -330,6 +334,18 @@ function isObject({ bytes }: Bytes, at: number, end: number): boolean {
 function withoutFields(args: FormatSinkArgs, { bytes }: Bytes, i: number): AnswerFault {
   const line = bytes.toString('utf8', columns.valueAt[i], columns.valueEnd[i]);
   return { ...answerFault(args, 0, line), lacksFields: true };
+}
+
+/** The fault for answer `i`, which is the first to lack one of `fields`. */
+function withoutKey(
+  args: FormatSinkArgs,
+  { bytes }: Bytes,
+  i: number,
+  fields: KeyFields,
+): AnswerFault {
+  const line = bytes.toString('utf8', columns.valueAt[i], columns.valueEnd[i]);
+  const lacksKey = present(args.keyBy, 'the fields are its own')[fields.missing.findIndex(Boolean)];
+  return { ...answerFault(args, 0, line), lacksKey };
 }
 
 /** A layout without a key. */

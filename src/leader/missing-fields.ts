@@ -1,7 +1,7 @@
 /**
  * Inputs that lack a field of their stage's `keyBy`, and results that lack one of the sink's.
  *
- * 1. They share the empty key, and a remark says how many they are.
+ * 1. Such inputs share the empty key, and a remark says how many they are. Such results are dead letters.
  * 2. If none of them has the field, its name is wrong and the result a single group: the job has failed.
  * 3. Tasks count the missing fields of the tuples that they send, from the beginning of the job. An
  *    at-least-once task loses its counts with each attempt: after a second one, nothing is concluded.
@@ -68,10 +68,10 @@ export function wrongFieldReason(
 
 /** A sentence for each field that some inputs lack (1). */
 export function missingFieldRemarks(job: Job): string[] {
-  return missingFields(job).map(({ stage, sink, field, tuples, of }) => {
-    const results = sink === undefined ? 'results' : `results of the sink ${sink}`;
-    const what = stage === null ? results : `inputs of ${job.plan.spec.stages[stage - 1].name}`;
-    return `${tuples} of ${of} ${what} lack ${nameOf(field)} and share the empty key`;
+  return missingFields(job).flatMap(({ stage, field, tuples, of }) => {
+    if (stage === null) return [];
+    const { name } = job.plan.spec.stages[stage - 1];
+    return `${tuples} of ${of} inputs of ${name} lack ${nameOf(field)} and share the empty key`;
   });
 }
 

@@ -24,7 +24,14 @@ const shared = [stream('a', ['x', 'y']), passThrough('x', ['a']), passThrough('y
 
 test('an output can delete if all of its sinks upsert by one key', (t) => {
   t.deepEqual(sinkFeeds(job(shared, { x: ['id'], y: ['id'] }), 1), {
-    output: { controls: true, typed: true, connectors: ['file'], forwarded: true, key: ['id'] },
+    output: {
+      controls: true,
+      typed: true,
+      connectors: ['file'],
+      required: ['id'],
+      forwarded: true,
+      key: ['id'],
+    },
   });
   t.like(sinkFeeds(job([stream('a', [])], { a: [] }), 1), {
     output: { controls: false, forwarded: false },

@@ -42,9 +42,7 @@ test('a job has failed when no result has a field that the sink keys results by'
     leader.control.jobs.get('j')?.reason,
     "the sink keys results by 'contry', which all 10 results lack; correct `keyBy:` in the sink",
   );
-  t.deepEqual(viewJob(reported(3).leader, 'j')?.remarks, [
-    "3 of 10 results lack 'contry' and share the empty key",
-  ]);
+  t.is(reported(3).state, 'finished');
 });
 
 test('one tuple with the field is enough, and the others are told', (t) => {

@@ -11,9 +11,8 @@ import re
 from datetime import datetime, timezone
 
 from .._encoding import Unreadable
-from .._warnings import warn
 from ..formats.csv_rows import quoted
-from ..formats.result_fields import ABSENT, Number, bytes_of, compact, fields_of, find, plain_number
+from ..formats.result_fields import Number, bytes_of, compact, fields_of, find, plain_number
 from ..graph.aggregate import Aggregate
 
 TYPE_CHECKING = False
@@ -62,9 +61,6 @@ class LatestLines:
         return bytes_of(text.translate(_ESCAPES)), tuple(one is None for one in values) if self._is_of_query else ()
 
     def _text_of(self, value: Any, name: str) -> str:
-        if value is ABSENT:
-            warn('missing key', f'results for {self.path} lack the key field {name!r}, so they replace each other')
-            return ''
         if type(value) is not str:
             return plain_number(value) if type(value) is Number else compact(value)
         if 'timestamptz' in self._types.get(name, self._types.get(name.partition('.')[0], '')):

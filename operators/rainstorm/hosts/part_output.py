@@ -41,6 +41,7 @@ class PartOutput:
             sink.key, sink.has_controls, sink.is_forwarded = feed['key'], feed['controls'], feed['forwarded']
             sink.is_typed, sink.keeps_infinity = feed['typed'], feed.get('infinite', False)
             sink.is_bag = feed.get('isBag', False)
+            sink.required = feed.get('required', ())
             sink.encoding = feed.get('encoding', '')
             sink.partition_by = feed.get('partitionBy', ())
             sink.connectors = traits_by_kind(feed)

@@ -222,6 +222,7 @@ class _Writer:
         sink.has_controls = sink.is_typed = node.is_typed
         if table:
             sink.key, sink.has_controls, sink.is_typed = table.key, True, True
+            sink.required = table.key
         return sink
 
 

@@ -7,6 +7,7 @@ with the keys of the first line, in the encoder's own spelling. Any other line e
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from json import loads
 
 from ..formats.json_text import encode
@@ -34,21 +35,24 @@ class Relay:
         """False if the batch must be parsed."""
         if self._ends is None or not count:
             return False
-        self._line = self._line or pattern_like(data[: data.index(b'\n')])
+        parser, sink = self._ends
+        self._line = self._line or pattern_like(data[: data.index(b'\n')], sink.required)
         if self._line is None or not has_only(self._line, data):
             self._ends = None
             return False
-        parser, sink = self._ends
         count_steps(parser, parser.nodes, [count, count])
         sink.write_lines(count, data, '')
         return True
 
 
-def pattern_like(line: bytes) -> re.Pattern[bytes] | None:
-    """Matches the lines with the keys of this one that are spelled as results are. None if it is no small object."""
+def pattern_like(line: bytes, required: Collection[str] = ()) -> re.Pattern[bytes] | None:
+    """Matches the lines with the keys of this one that are spelled as results are.
+
+    None unless it is a small object with the `required` keys.
+    """
     try:
         record = loads(line)
-        if type(record) is not dict or len(record) > COLUMNS_MAX:
+        if type(record) is not dict or len(record) > COLUMNS_MAX or not record.keys() >= set(required):
             return None
         names = [''.join(encode(name, 0)).encode() for name in record]
     except (ValueError, RecursionError):  # the parser reports it

@@ -56,6 +56,7 @@ class LineSink(Operator):
     def __init__(self, context: Context, node: Sink, write: Callable[[int, bytes], None]) -> None:
         super().__init__(context, node)
         self.key: Sequence[str | int] | str = APPENDS_ONLY
+        self.required: Sequence[str] = ()
         self.connectors = {'file': traits_of(None)}
         self.has_controls = False
         self.is_typed = False
@@ -77,10 +78,14 @@ class LineSink(Operator):
         results = chunk.values
         self._results += len(results)
         self.is_unmarked = True
-        if self.context.inliner is not None and (self._results >= MANY_RESULTS or 'orjson' in sys.modules):
-            if self._write_with_orjson(results):
-                return
         errors: dict[int, Exception] = {}
+        if self.required:
+            from .keyless_results import keyless_results
+
+            errors = keyless_results(results, self.required, self.has_rows)
+        if self.context.inliner is not None and (self._results >= MANY_RESULTS or 'orjson' in sys.modules):
+            if not errors and self._write_with_orjson(results):
+                return
         count, data = self._lines(results, lambda error, result: errors.update({id(result): error}))
         if errors:
             failed = [(n, errors[id(result)], result) for n, result in enumerate(results) if id(result) in errors]

@@ -94,7 +94,7 @@ export class OutputBuilder {
     this.#sendsRowGroups = feeds.some(({ encoding }) => encoding === 'parquet');
   }
 
-  /** @throws OPERATOR_PROTOCOL, RESULT_WITHOUT_FIELDS */
+  /** @throws OPERATOR_PROTOCOL, RESULT_LACKS_KEY, RESULT_WITHOUT_FIELDS */
   build({ shape, ...answered }: Answered & { readonly shape: OutputShape }): Promise<BuiltOutputs> {
     if (shape.kind === 'lines') return this.#formatForSink(answered, shape);
     const { partOutputs } = this.#options;
@@ -257,10 +257,10 @@ export class OutputBuilder {
   }
 
   async #invalidAnswer(block: Uint8Array, found: AnswerFault): Promise<Error> {
-    if (found.lacksFields === true) {
-      const result = truncate(found.line, RESULT_CHARS_MAX);
-      return fault('RESULT_WITHOUT_FIELDS', { stage: this.#taskName, result });
-    }
+    const failed = { stage: this.#taskName, result: truncate(found.line, RESULT_CHARS_MAX) };
+    if (found.lacksFields === true) return fault('RESULT_WITHOUT_FIELDS', failed);
+    if (found.lacksKey !== undefined)
+      return fault('RESULT_LACKS_KEY', { ...failed, field: String(found.lacksKey) });
     return fault('OPERATOR_PROTOCOL', {
       operator: this.#taskName,
       line: found.line,

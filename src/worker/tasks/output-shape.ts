@@ -14,6 +14,7 @@ export type OutputShape =
       readonly controls: boolean;
       readonly compressesCopy: boolean;
       readonly keyBy: readonly FieldRef[];
+      readonly requiresKey: boolean;
       readonly keysByValue: boolean;
       readonly omitsKeys: boolean;
     };

@@ -17,6 +17,7 @@ import {
   logFormat,
   matchesKeysByValue,
   replayFileName,
+  requiredKeyFields,
   sinkAt,
   stageOf,
   type TaskRetries,
@@ -334,7 +335,13 @@ function sinkShape({ plan, attempt }: TaskContext): OutputShape {
   const controls = takesControlLines(output);
   const { exactlyOnce, dataFormat } = plan.spec;
   const compressesCopy = exactlyOnce && isStateful(plan, attempt.stage) && dataFormat !== undefined;
-  const keys = { log: logFormat(output), keyBy, keysByValue: matchesKeysByValue(output) };
+  const requiresKey = requiredKeyFields(output.sink).length > 0;
+  const keys = {
+    log: logFormat(output),
+    keyBy,
+    requiresKey,
+    keysByValue: matchesKeysByValue(output),
+  };
   // Other sinks of tables need the keys, to count the results that lack one.
   const omitsKeys = isTable(output.sink) && Boolean(apply || ofQuery);
   const rejectsFormulas = format === 'csv' && output.sink.spreadsheet === undefined;

@@ -156,5 +156,7 @@ kafkaTest(
     );
     t.not((await place.run(['dlq', 'retry', 'plain'])).code, 0, 'a retry cannot apply it either');
     t.is((await load('skipping', '?tombstones=skip')).code, 0);
+    const counts = `SELECT id, count(*) AS n FROM '${url('buried')}' GROUP BY id`;
+    await place.done(t, ['sql', counts, '-o', 'sqlite:counts.db/rows?keep=last']);
   },
 );

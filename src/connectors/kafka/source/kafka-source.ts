@@ -9,7 +9,7 @@
  * If the task has `readers`, they fetch the partitions that have a backlog (`lent-partitions.ts`).
  */
 import { present } from '../../../core/index.ts';
-import { isReadAsUpserts, needsKeyOrder } from '../../../job/index.ts';
+import { isReadAsUpserts, lastRecordWins, needsKeyOrder } from '../../../job/index.ts';
 import { ByteSink } from '../../../kernels/index.ts';
 import type {
   Source,
@@ -123,7 +123,8 @@ export class KafkaSource implements Source {
     // A query over upserts does not need the order, but has fewer results to retract with it.
     const prefersOrder = isReadAsUpserts(task.plan.spec, task.index) && spec.splits === undefined;
     const keepsOrder = this.#needsOrder || (prefersOrder && context.options.keyOrder !== false);
-    const rejects = this.#needsOrder && context.options.keyOrder === undefined;
+    const rejects =
+      context.options.keyOrder === undefined && lastRecordWins(task.plan.spec, task.index);
     this.#keyOrder = keepsOrder ? new KeyOrder(context.clock, { rejects }) : null;
     const changed = (): void => {
       if (!this.#isWaiting) return;
