@@ -353,12 +353,13 @@ function countOf(stages: JobView['stages'], count: string): number {
   return stages.reduce((total, stage) => total + (stage.counts[count] ?? 0), 0);
 }
 
-/** The summary's rows for late records (`STEP.late`) and the user's counters (`counted.NAME`). */
+/** The summary's rows for late records (`STEP.late`), lost ones and the user's counters (`counted.NAME`). */
 function countedIn(counts: Readonly<Record<string, number>>): [label: string, count: number][] {
   const rows: [label: string, count: number][] = [];
   for (const [name, count] of Object.entries(counts)) {
     const step = /^(.+)\.late$/s.exec(name)?.[1];
     if (step !== undefined) rows.push([`too late for ${step} (see late=)`, count]);
+    else if (name === 'lost') rows.push(['lost at the source', count]);
     else if (name.startsWith('counted.')) rows.push([name.slice('counted.'.length), count]);
   }
   return rows;

@@ -204,6 +204,8 @@ export interface Source {
   readonly views?: readonly ViewRefresh[] | undefined;
   /** How many records it has rejected since the job began. */
   readonly rejected?: number | undefined;
+  /** How many records it has skipped since then, because they were deleted before it could read them. */
+  readonly lost?: number | undefined;
   /** `unreadBytes` in records, for a source that knows it. */
   unreadRecords?(): Promise<number | undefined>;
   /**

@@ -295,6 +295,7 @@ export {
   type StageType,
 } from './job-spec.ts';
 export { type LateCount, lateCounts, sumOfLate } from './late-counts.ts';
+export { inSourceOrder, mergeByRank } from './letter-order.ts';
 export {
   type FileLocation,
   formatLocation,

@@ -92,6 +92,8 @@ export interface JobView extends LagView, ServerViews {
    * not count.
    */
   readonly late?: number;
+  /** How many were deleted at their source before the job could process them; absent for none. */
+  readonly lost?: number;
   /** How often an edit has added or removed sources or sinks; absent for never. */
   readonly graphRevision?: number;
   /** The job of which it is a new version. */

@@ -93,6 +93,7 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
     ...(isActive && viewLag(run)),
     ...(isActive && viewServerViews(run)),
     ...(run === undefined ? {} : viewLate(run, stages)),
+    ...viewLost(stages),
   };
 }
 
@@ -100,6 +101,11 @@ function viewLate({ plan }: JobRun, stages: readonly StageView[]): Pick<JobView,
   const counts = stages.flatMap(({ stage, counts }) => lateCounts(plan.spec, stage, counts));
   const late = sumOfLate(counts, 'dropped');
   return late === 0 ? {} : { late };
+}
+
+function viewLost(stages: readonly StageView[]): Pick<JobView, 'lost'> {
+  const lost = stages.reduce((sum, { counts }) => sum + (counts.lost ?? 0), 0);
+  return lost === 0 ? {} : { lost };
 }
 
 function viewVersion(

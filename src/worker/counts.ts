@@ -65,6 +65,8 @@ export interface TaskCounts
   dead: number;
   /** records that an external source or sink has rejected; they are dead letters too */
   rejected?: number;
+  /** records that were deleted at their source before the task could read them, or read them again */
+  lost?: number;
   /** results that an external sink has taken */
   delivered?: number;
   /** records that an external source has and that were not read */

@@ -12,23 +12,27 @@ import { Place } from '../e2e/helpers/place.ts';
 const CASES = Number(process.env.RAINSTORM_FUZZ_CASES ?? 40);
 const SEED = process.env.RAINSTORM_FUZZ_SEED ?? '1';
 
-function runPlainly(place: Place): Promise<{ stderr: string }> {
+function runPlainly(place: Place, options: readonly string[] = []): Promise<{ stderr: string }> {
   const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, '../../operators') };
-  return promisify(execFile)('python3', ['-B', 'job.py'], { cwd: place.dir, env });
+  return promisify(execFile)('python3', ['-B', 'job.py', ...options], { cwd: place.dir, env });
 }
 
 /** Runs `job.py` both ways, and returns the lines of each file in `out`, as Latin-1. */
-async function compare(t: ExecutionContext, place: Place): Promise<Record<string, string[]>> {
+async function compare(
+  t: ExecutionContext,
+  place: Place,
+  options: readonly string[] = [],
+): Promise<Record<string, string[]>> {
   const read = (folder: string): Record<string, string[]> =>
     Object.fromEntries(
       readdirSync(place.path(folder)).map((name) => {
         return [name, place.bytes(join(folder, name)).toString('latin1').split('\n')];
       }),
     );
-  await runPlainly(place);
+  await runPlainly(place, options);
   renameSync(place.path('out'), place.path('plain'));
   mkdirSync(place.path('out'));
-  await place.done(t, ['run', 'job.py']);
+  await place.done(t, ['run', 'job.py', ...options]);
   const [byPython, byEngine] = [read('plain'), read('out')];
   t.deepEqual(Object.keys(byPython), Object.keys(byEngine));
   for (const [name, lines] of Object.entries(byEngine)) {
@@ -46,7 +50,8 @@ test.serial('the writers agree on generated results', async (t) => {
   place.write('tables/day=1/a.csv', 'id,name,size\n1,Ada,1\n');
   place.write('tables/day=1/b.csv', 'id,unused,size\n');
   place.write('tables/day=2/c.csv', 'city,size,id\nUlm,2,2\n"a\rb",3,3,extra\n');
-  const files = await compare(t, place);
+  // Some results lack the key of their sink.
+  const files = await compare(t, place, ['--max-dead-letters', `${100 * CASES}`]);
   t.true(files['records.jsonl'].length > 20 * CASES);
   t.true(files['changes-by-id.jsonl'].length > 50);
   t.deepEqual(files['no-counts.csv'], ['id,rows', '']);

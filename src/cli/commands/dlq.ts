@@ -14,6 +14,7 @@ import {
   deadLettersFileName,
   earlierLettersFileName,
   inputOf,
+  inSourceOrder,
   isRetried,
   type JobSpec,
   type RetryEntry,
@@ -211,9 +212,9 @@ function checkNumber(wanted: string): void {
 }
 
 function selectedLetters(service: Service, { words, flags }: CommandLine, spec: JobSpec) {
-  return flags.earlier
-    ? earlierLetters(service, words[2])
-    : currentLetters(service, words[2], spec);
+  if (flags.earlier) return earlierLetters(service, words[2]);
+  const bundled = spec.stages.flatMap(({ name, part }) => (part?.bundled ? name : []));
+  return inSourceOrder(() => currentLetters(service, words[2], spec), bundled);
 }
 
 /** The dead letters that earlier runs have left to a job, oldest first. */

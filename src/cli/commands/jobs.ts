@@ -49,7 +49,7 @@ const jobColumns: readonly Shown<ListedJob>[] = [
   // Further lines, such as a traceback, are in `logs` and --json.
   {
     title: 'REASON',
-    cell: (job) => job.reason?.split('\n', 1)[0] ?? withDeadLetters(job, conditionOf(job)),
+    cell: (job) => job.reason?.split('\n', 1)[0] ?? withMissingRecords(job, conditionOf(job)),
   },
 ];
 
@@ -73,10 +73,17 @@ function conditionOf(job: JobView): string | null {
   );
 }
 
-function withDeadLetters({ deadLetters }: ListedJob, condition: string | null): string | null {
-  if (deadLetters === 0) return condition;
+function withMissingRecords(
+  { deadLetters, lost }: ListedJob,
+  condition: string | null,
+): string | null {
   const failed = `${humanCount(deadLetters)} failed ${deadLetters === 1 ? 'record' : 'records'}`;
-  return condition === null ? failed : `${failed}; ${condition}`;
+  const texts = [
+    ...(deadLetters === 0 ? [] : [failed]),
+    ...(lost === undefined ? [] : [`${humanCount(lost)} lost at the source`]),
+    ...(condition === null ? [] : [condition]),
+  ];
+  return texts.length === 0 ? null : texts.join('; ');
 }
 
 function eventTimeOf({ watermark, late }: JobView): string | null {

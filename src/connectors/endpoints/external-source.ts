@@ -164,6 +164,10 @@ export class ExternalSource implements Source {
     return this.#connected?.copying;
   }
 
+  get lost(): number | undefined {
+    return this.#connected?.lost;
+  }
+
   get rejected(): number {
     return this.position.rejected;
   }

@@ -21,6 +21,7 @@ export class SourceMeter {
   readonly time: TimeSpent;
   readonly #context: TaskContext;
   #warnings = 0;
+  #lost = 0;
   /** A copy of the progress, because `counts` is still called after the source has been closed. */
   #read: ReadSoFar = { records: 0, bytes: 0, missing: [] };
   #unreadBytes = 0;
@@ -49,6 +50,7 @@ export class SourceMeter {
       ...(this.#unreadBytes > 0 && live?.source.intake && { unreadLog: this.#unreadBytes }),
       ...(live?.source.rejected === undefined ? {} : { rejected: live.source.rejected }),
       ...(live?.source.copying === undefined ? {} : { copying: live.source.copying }),
+      ...(this.#lost > 0 && { lost: this.#lost }),
       ...(warnings > 0 && { warnings }),
       ...this.#unreadRecords,
       ...this.time.counts,
@@ -88,6 +90,7 @@ export class SourceMeter {
     const tables = Object.fromEntries(
       Object.entries(recordsByTable).map(([number, count]) => [`table${number}`, count]),
     );
+    this.#lost = source.lost ?? this.#lost;
     const { recordsBefore = 0 } = this.#context.plan.spec.sources[this.#context.attempt.index];
     this.#read = { records: line - recordsBefore, bytes: source.bytesRead, missing, tables };
   }

@@ -143,7 +143,7 @@ export function withLostRecords(staged: StagedBatch, lost: number | undefined): 
     ...staged,
     tuplesIn: staged.tuplesIn + passed,
     filtered: staged.filtered + passed,
-    counted: [...(staged.counted ?? []), ['marks', passed], ['warnings', 1]],
+    counted: [...(staged.counted ?? []), ['marks', passed], ['lost', lost], ['warnings', 1]],
   };
 }
 

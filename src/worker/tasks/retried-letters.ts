@@ -3,6 +3,7 @@ import {
   type DeadLetterLine,
   deadLettersFileName,
   isRetried,
+  mergeByRank,
   type RetryEntry,
   readDeadLetters,
   stageOf,
@@ -25,7 +26,8 @@ export async function* retriedLetters(
     const isForAll = entry.places?.[attempt.stage] !== undefined;
     const tasks = isForAll ? tasksOf(plan, attempt.stage) : [attempt];
     let seq = first - 1;
-    for await (const letter of byRank(tasks.map(({ index }) => lettersOf(context, entry, index)))) {
+    const readers = tasks.map(({ index }) => lettersOf(context, entry, index));
+    for await (const letter of mergeByRank(readers, (each) => each)) {
       seq += 1;
       if (seq > consumed) yield letter;
     }
@@ -44,29 +46,4 @@ async function* lettersOf(
     number += 1;
     if (letter.stage === name && letter.task === task && isRetried([entry], number)) yield letter;
   }
-}
-
-/** Merges the letters of several readers. Each has written its own in the order of the source. */
-async function* byRank(readers: readonly Letters[]): Letters {
-  const heads = new Map<Letters, DeadLetterLine>();
-  const advance = async (reader: Letters): Promise<void> => {
-    const { done, value } = await reader.next();
-    if (done) heads.delete(reader);
-    else heads.set(reader, value);
-  };
-  try {
-    for (const reader of readers) await advance(reader);
-    while (heads.size > 0) {
-      const [reader, letter] = [...heads].reduce((a, b) => (rankOf(b[1]) < rankOf(a[1]) ? b : a));
-      yield letter;
-      await advance(reader);
-    }
-  } finally {
-    for (const reader of readers) await reader.return(undefined);
-  }
-}
-
-/** What fails after the end of the input has no rank. */
-function rankOf({ resend }: DeadLetterLine): number {
-  return resend?.rank ?? Number.POSITIVE_INFINITY;
 }

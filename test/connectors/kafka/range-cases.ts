@@ -278,6 +278,9 @@ kafkaTest(
       t.regex(oneLine(stderr), new RegExp(`offsets ${before + 1} to \\d+ of partition 1`));
       t.regex(oneLine(stderr), new RegExp(`offsets \\d+ to ${after - 1} of partition 1`));
     }
+    const missing = jumps.reduce((sum, [, before, after]) => sum + after - before - 1, 0);
+    t.like(JSON.parse(await ask('jobs', '--json')), { 0: { lost: missing } });
+    t.regex(stderr, /lost at the source +\d/);
     await ask('verify', 'jumps');
     t.regex(await ask('trace', 'jumps', `${url(name)}:25000`), /went to .*\[[01]\]/);
   },

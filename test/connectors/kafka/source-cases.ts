@@ -194,6 +194,8 @@ kafkaTest(
       /warning: the job has skipped a gap in .*: offsets 1 to 2 of partition 0 were deleted/,
     );
     t.deepEqual(place.lines('skip.txt'), ['0', '3']);
+    await place.done(t, ['stop', 'skip']);
+    t.like(await place.list('status', 'skip'), { lost: 2 });
     const env = { RAINSTORM_KAFKA_ON_GAP: 'skip' };
     const resumed = startRainstorm(t, jobOf('gap'), { cwd: place.dir, env });
     await place.untilLines(2, 'gap.txt');

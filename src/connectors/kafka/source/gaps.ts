@@ -12,6 +12,8 @@ import type { KafkaSourceOptions } from '../client/options.ts';
 type SourceContext = ConnectorContext<KafkaSourceOptions, unknown>;
 
 export class Gaps {
+  /** How many unread offsets this attempt has skipped. */
+  skipped = 0;
   readonly #context: SourceContext;
   readonly #warn: SourceOptions['warn'];
 

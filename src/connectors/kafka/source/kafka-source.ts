@@ -64,6 +64,8 @@ export class KafkaSource implements Source {
   readonly #context: Context;
   readonly #task: SourceOptions;
   readonly #absent: readonly TopicOffsets[];
+  readonly #gaps: Gaps;
+  readonly #lostBefore: number;
   readonly #reader: TopicReader;
   readonly #decoder: MessageDecoder;
   readonly #needsOrder: boolean;
@@ -115,6 +117,8 @@ export class KafkaSource implements Source {
     this.#context = context;
     this.#task = task;
     this.#absent = absent;
+    this.#gaps = opened.gaps;
+    this.#lostBefore = from.lost ?? 0;
     this.#position = from;
     this.position = storePosition(context, from);
     this.#offsets = new Map(ranges.map(({ topic, offsets }) => [topic.name, offsets]));
@@ -164,6 +168,10 @@ export class KafkaSource implements Source {
       ({ position, firstStableOffset }) =>
         firstStableOffset !== null && position >= firstStableOffset,
     );
+  }
+
+  get lost(): number | undefined {
+    return this.#position.lost;
   }
 
   get bytesRead(): number {
@@ -310,10 +318,12 @@ export class KafkaSource implements Source {
   /** Everything that was taken from the queues is in `step`, so the position moves to theirs. */
   #advance(step: SourceRecords): SourceRecords {
     const { offsets } = this.#reader;
+    const lost = this.#lostBefore + this.#gaps.skipped;
     this.#position = {
       topics: [...offsets, ...this.#absent],
       records: this.#position.records + step.count,
       bytes: this.#position.bytes + step.bytes,
+      ...(lost > 0 && { lost }),
     };
     this.position = storePosition(this.#context, this.#position);
     this.#offsets = new Map(offsets.map((topic) => [topic.name, topic.offsets]));

@@ -16,6 +16,8 @@ export interface Position {
   /** What was read so far. */
   readonly records: number;
   readonly bytes: number;
+  /** The unread offsets in the gaps that were skipped; absent for none. */
+  readonly lost?: number;
 }
 
 /** Earlier releases stored no `topicId`. */
@@ -41,7 +43,8 @@ export function loadPosition(context: Checked, stored: SourcePosition | null): P
     return { topics, records: 0, bytes: 0 };
   }
   const from = stored as Stored;
-  const { records, bytes } = from;
+  const { records, bytes, lost } = from;
+  const totals = { records, bytes, ...(lost && { lost }) };
   const topics =
     'topics' in from
       ? from.topics
@@ -53,14 +56,13 @@ export function loadPosition(context: Checked, stored: SourcePosition | null): P
             epochs: from.epochs,
           },
         ];
-  if (from.cluster === context.checked.cluster.id) return { topics, records, bytes };
+  if (from.cluster === context.checked.cluster.id) return { topics, ...totals };
   // A savepoint may be restored against a copy of the topics, which has the same offsets but epochs and ids of its own.
   const idOf = ({ name, isGone }: TopicOffsets): string | null =>
     isGone ? null : (starts.find((start) => start.name === name)?.topicId ?? null);
   return {
     topics: topics.map((each) => ({ ...each, id: idOf(each), epochs: undefined })),
-    records,
-    bytes,
+    ...totals,
   };
 }
 

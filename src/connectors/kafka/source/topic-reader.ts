@@ -405,6 +405,7 @@ export class TopicReader {
         ? `offsets ${fetchOffset} to ${first - 1} of ${partition} were deleted before they were read`
         : `${partition} ends at offset ${last}, before the next offset to read, ${fetchOffset}`;
     await gaps.pass(gap);
+    gaps.skipped += Math.max(0, Math.min(first, queue.end) - fetchOffset);
     queue.fetchOffset = fetchOffset < first ? first : last;
     queue.withheld = new WithheldKeys();
   }
