@@ -6,6 +6,8 @@ from unittest import mock
 
 from rainstorm.sql.api import compile_query
 from sql_model.compacted_trial import CompactedTrial
+from sql_model.job import MARKER
+from sql_model.shared_query import SharedQuery
 from sql_model.tasks_trial import TasksTrial
 from sql_model.trial import table
 
@@ -86,6 +88,24 @@ class Ties(unittest.TestCase):
 
     def test_several_tasks_keep_it(self):
         self.check(PAIRS, ['appending', 'appending'], TasksTrial)
+
+    def test_a_bounded_query_chooses_the_same_rows_in_one_task_and_in_several(self):
+        rows = [{'id': n, 'k': n * 7 % 11, 'v': n // 20 % 2} for n in range(60)]
+        tables = {name: f"source('{name}', types := {{id: 'BIGINT', k: 'BIGINT', v: 'BIGINT'}})" for name in 'ab'}
+        joined = 'FROM {a} a JOIN {b} b USING (k) GROUP BY 1'
+        for sql, expected in (
+            (f'SELECT b.v, arg_max(a.id, a.v) AS x {joined}', [(0, 20), (1, 23)]),
+            ('SELECT arg_min(k, n) AS x FROM (SELECT id % 10 AS k, count(*) AS n FROM {a} GROUP BY 1)', [(0,)]),
+            ('SELECT v, first(id) AS x, last(id) AS y FROM {a} GROUP BY 1', [(0, 0, 59), (1, 20, 39)]),
+            ('SELECT first(id) AS x FROM {a} a SEMI JOIN {b} b USING (k) WHERE id > 0', [(1,)]),
+        ):
+            with self.subTest(sql), SharedQuery(f'/*+ EXCHANGE */ {sql.format(**tables)}', 3, readers=3) as query:
+                sent = {'b': [{'k': k, 'v': k % 2} for k in range(11)]} if '{b}' in sql else {}
+                for name, table_rows in {**sent, 'a': rows}.items():
+                    for start in range(0, len(table_rows), 10):
+                        query.send(name, *table_rows[start : start + 10])
+                    query.job.send(name, {**MARKER, 'ended': True})
+                self.assertEqual(query.rows(), expected)
 
     def test_rows_are_numbered_only_where_they_would_lose_their_order(self):
         for sql, expected in (

@@ -10,7 +10,8 @@ rows, among the source's transactions and the ends of rounds.
    So the rows are here before their admission, and no round has to wait for a scanning task.
 2. A task treats an admission as if the reading part had sent the rows in its place.
 3. Rows that wait move with their slots. They are entries that can be added twice, because a move may be repeated.
-4. The rows of a table for whose end the first round waits are *due* at once, and need no admission.
+4. The rows of a table for whose end the first round waits are *due* at once, unless their order matters.
+   They need no admission.
 """
 
 from __future__ import annotations

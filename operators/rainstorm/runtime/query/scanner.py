@@ -57,7 +57,8 @@ class Scanner(QueryOperator):
         assert plan is not None
         self._layout = scan_layout(plan, self._table, self.state.routes_rows)
         # After an edit, only an admission shows that the keyed tasks have switched to this plan.
-        self._is_due = self._table in plan.waits_for and not self._stored_binding.revision
+        # Admissions also restore the order of the source.
+        self._is_due = self._table in plan.waits_for and not self._stored_binding.revision and not plan.needs_order
         context.least_records = 1 << 30  # so that the host never slices a batch
 
     def _report(self, **members: Any) -> None:

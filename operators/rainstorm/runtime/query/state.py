@@ -120,7 +120,8 @@ class ViewState(StepState):
             if self.binding.revision == self.newest_revision:  # an edit must be able to replace a plan that cannot run
                 options['runnable'] = runnable_plan(self._node, self.binding)
             kind = self._kind_of_view(self.binding.plan)
-            self._view = kind(self.binding.plan, self.own_table or self.role, self._threads, memory, folder, **options)
+            threads = 1 if self.binding.plan.needs_order else self._threads
+            self._view = kind(self.binding.plan, self.own_table or self.role, threads, memory, folder, **options)
             self._close_view = weakref.finalize(self, self._view.close)
             self.limit_memory()
         if self._unrestored:

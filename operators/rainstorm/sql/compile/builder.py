@@ -92,6 +92,8 @@ class Builder:
         # Whether a rule relies on static relations being complete in the first flush.
         self.waits = False
         self.needs_order = False
+        # Whether a call such as first() has no tiebreakers, so that an exchange would change its result.
+        self.follows_arrival = False
         # Whether full joins, tagged unions and casts may have keys (`optional_keys.py`), and whether one has.
         self.allows_optional_keys = True
         self.has_optional_keys = False

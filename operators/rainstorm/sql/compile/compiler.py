@@ -423,7 +423,9 @@ class _Compiler(BoundQuery):
         if hints.partitioned and not isinstance(decision, str):
             decision = 'it has a partitioned table'
         exchanges = None
-        if isinstance(decision, str):
+        if isinstance(decision, str) and builder.follows_arrival:
+            decision = 'an aggregate depends on the order of its rows; give it an ORDER BY'
+        elif isinstance(decision, str):
             found = decide_exchanges(builder, self._table_stores, hints, name_of)
             exchanges, decision = (None, found) if isinstance(found, str) else (found, decision)
         if exchanges and self.is_followed and not hints.asks_for_exchanges:

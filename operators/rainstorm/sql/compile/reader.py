@@ -9,7 +9,8 @@ Each SELECT goes to `from_clause.py`, which calls back for subqueries, and then 
 
 A relation has no order. So if a later clause depends on the order, as `first(v)` does, it asks with `shows_order` for
 hidden columns, which `Sorted` describes: the sort keys, and *tiebreakers* such as the row's position in the input.
-A *static* query, whose tables all end before it runs, is computed only once and needs no tiebreakers.
+A *static* query, whose tables all end before it runs, is computed only once. It has tiebreakers only for calls
+such as arg_max(), whose ties threads and tasks would otherwise decide.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from collections.abc import Mapping, Sequence
 
 from ..._dataclass import replace
 from ..duckdb.errors import UnreadablePlan
-from ..duckdb.syntax import Tree, walk
+from ..duckdb.syntax import Tree, function_name, walk
 from ..duckdb.text import columns
 from ..plan import LEVEL_COST
 from . import rules
@@ -34,7 +35,7 @@ from .select_clauses import SelectClauses, is_distinct_on
 from .select_kinds import depends_on_order, is_aggregate, is_grouped, is_window, source_of_aggregate
 from .sorted_rows import Sorted
 from .sources import with_view_time
-from .ties import shows_ties
+from .ties import EXTREMES, shows_ties
 
 _MODIFIERS = {'DISTINCT_MODIFIER', 'ORDER_MODIFIER', 'LIMIT_MODIFIER'}
 
@@ -57,9 +58,12 @@ class PlanReader:
         self._builder = builder
         self._syntax = builder.syntax
         self._from = FromReader(builder, tables, lookups, self.query)
-        self._is_static = self._from.is_static
         # The ids of the SELECTs with window functions whose rows only feed an aggregate. Sessions then store less.
         self._aggregated: set[int] = set()
+
+    @property
+    def _is_static(self) -> bool:
+        return self._from.is_static
 
     def query(self, node: Tree, wanted: Tree | None = None, shows_order: bool = False) -> Sorted:
         """The rows of a query. Those that fail `wanted`, a condition on its columns, may be left out.
@@ -188,6 +192,15 @@ class PlanReader:
 
     def _select(self, node: Tree, modifiers: dict[str, Tree], wanted: Tree | None, shows_order: bool) -> Sorted:
         """Applies the clauses of a SELECT in SQL's order, except for LIMIT."""
+        if not (self._is_static and _has_only_ties(node)):
+            return self._clauses(node, modifiers, wanted, shows_order)
+        self._from.is_static = False
+        try:
+            return self._clauses(node, modifiers, wanted, shows_order=False)  # its groups have no order
+        finally:
+            self._from.is_static = True
+
+    def _clauses(self, node: Tree, modifiers: dict[str, Tree], wanted: Tree | None, shows_order: bool) -> Sorted:
         is_input_ordered = self._input_shows_order(node, modifiers, shows_order)
         # A job that began with an earlier edition of the rules must keep the stores that it has.
         if self._builder.edition >= LEVEL_COST and (aggregated := source_of_aggregate(node)):
@@ -218,6 +231,14 @@ class PlanReader:
         if rows.is_stable:
             order.append('row_number() OVER ()')
         return replace(rows, relation=rules.limit(self._builder, relation, order, most, offset))
+
+
+def _has_only_ties(node: Tree) -> bool:
+    """Whether a SELECT has a call such as arg_max(), and nothing else in it relies on the order of static rows."""
+    if not any(function_name(call) in EXTREMES for call in _order_sensitive_calls(node)):
+        return False
+    parts = walk([node['select_list'], node['having'], node['from_table']])
+    return not any(depends_on_order(part) or part.get('type') == 'LIMIT_MODIFIER' for part in parts)
 
 
 def _order_sensitive_calls(node: Tree) -> list[Tree]:

@@ -86,7 +86,9 @@ class SelectClauses:
         sensitive_calls = [part for part in walk([self._outputs, self._having]) if shows_ties(part)]
         tie_order = self._tie_order(columns_in(sensitive_calls)) if is_input_ordered else []
         calls = self._lift_aggregates()
-        builder.needs_order |= any(map(depends_on_order, calls))
+        follows_order = any(map(depends_on_order, calls))
+        builder.needs_order |= follows_order
+        builder.follows_arrival |= follows_order and self._is_static
         calls = [with_tiebreakers(call, tie_order) for call in calls]
 
         rows, (groups, calls) = with_outcomes(builder, self._relation, [self._groups, calls])
