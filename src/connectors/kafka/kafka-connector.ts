@@ -44,7 +44,7 @@ const DESCRIBED_BYTES = 256 * 1024;
 
 export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
   options: sourceOptions,
-  editableOptions: [...CONNECTION_OPTIONS, 'onGap', 'onDelete', 'keyOrder', 'tombstones', 'group'],
+  editableOptions: [...CONNECTION_OPTIONS, 'onGap', 'onDelete', 'keyOrder', 'deletes', 'group'],
   recognize: recognizeCluster,
   target: topicTarget,
   guarantee(endpoint) {

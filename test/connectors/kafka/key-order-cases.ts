@@ -155,7 +155,7 @@ kafkaTest(
       ['buried/0@1'],
     );
     t.not((await place.run(['dlq', 'retry', 'plain'])).code, 0, 'a retry cannot apply it either');
-    t.is((await load('skipping', '?tombstones=skip')).code, 0);
+    t.is((await load('skipping', '?deletes=skip')).code, 0);
     const counts = `SELECT id, count(*) AS n FROM '${url('buried')}' GROUP BY id`;
     await place.done(t, ['sql', counts, '-o', 'sqlite:counts.db/rows?keep=last']);
   },

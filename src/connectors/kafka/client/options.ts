@@ -81,7 +81,7 @@ export const sourceOptions = z.strictObject({
   onGap: z.enum(['fail', 'skip']).optional(),
   onDelete: z.enum(['fail', 'skip']).optional(),
   keyOrder: z.boolean().optional(),
-  tombstones: z.enum(['reject', 'skip']).optional(),
+  deletes: z.enum(['skip']).optional(),
   group: z
     .union([z.literal(false), text.refine((name) => name !== 'false')])
     .optional()

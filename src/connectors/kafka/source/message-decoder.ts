@@ -103,8 +103,8 @@ export class MessageDecoder {
     context: ConnectorContext<KafkaSourceOptions, SourceSpec>,
     { plan: { spec }, index }: Pick<SourceOptions, 'plan' | 'index'>,
   ): MessageDecoder {
-    const { envelope, tombstones } = context.options;
-    const rejectsTombstones = !envelope && tombstones !== 'skip' && replacesRowsByKey(spec, index);
+    const { envelope, deletes } = context.options;
+    const rejectsTombstones = !envelope && deletes !== 'skip' && replacesRowsByKey(spec, index);
     return new MessageDecoder(context, { table: sourceTableOf(spec, index), rejectsTombstones });
   }
 
@@ -352,7 +352,7 @@ export class MessageDecoder {
 function checkTombstone(message: StoredMessage, deleted: string | null = null): void {
   if (message.key?.toString('latin1') === deleted) return;
   throw new BadData(
-    `the tombstone of the key ${shownKey(message)} cannot delete its row, because the job reads only values; to apply tombstones, name the topic in a query and declare its key, or read it with envelope=True; to ignore them, add tombstones=skip to its URL`,
+    `the tombstone of the key ${shownKey(message)} cannot delete its row, because the job reads only values; to apply tombstones, name the topic in a query and declare its key, or read it with envelope=True; to ignore them, add deletes=skip to its URL`,
   );
 }
 
