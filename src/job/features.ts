@@ -118,7 +118,9 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
   'kafka-key-order': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.keyOrder !== undefined),
   'kafka-tombstones': ({ sources }) =>
-    sources.some(({ connector }) => connector?.kind === 'kafka' && connector.options.deletes !== undefined),
+    sources.some(
+      ({ connector }) => connector?.kind === 'kafka' && connector.options.deletes !== undefined,
+    ),
   'kafka-time-field': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.timeField !== undefined),
   'kafka-integer-formats': ({ sources }) =>

@@ -59,6 +59,8 @@ export interface SinkFeed {
   readonly forwarded: boolean;
   /** The sinks have no key, so a deletion removes one copy of a whole row. */
   readonly isBag?: true;
+  /** In at least one sink, a result replaces the earlier one with its key. */
+  readonly upserts?: true;
   /** A result that lacks one of these fields must fail. */
   readonly required?: readonly string[];
   /** The fields that identify the record to delete, or the reason why the output cannot delete. */
@@ -118,6 +120,7 @@ function feedOf(spec: JobSpec, { stage, sinks }: Output): SinkFeed {
     ...(encoding && partitionBy && { partitionBy }),
     connectors: [...connectors],
     ...(plugIns.length > 0 && { traits: Object.fromEntries(plugIns) }),
+    ...(sinks.some(({ sink }) => isUpsert(sink)) && { upserts: true }),
     ...(required.size > 0 && { required: [...required] }),
     forwarded: first.stage !== stage,
     key: deletionKey(spec, sinks, controls),

@@ -28,6 +28,7 @@ test('an output can delete if all of its sinks upsert by one key', (t) => {
       controls: true,
       typed: true,
       connectors: ['file'],
+      upserts: true,
       required: ['id'],
       forwarded: true,
       key: ['id'],

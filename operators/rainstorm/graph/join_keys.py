@@ -17,7 +17,6 @@ from .._warnings import warn
 from ..formats.missing import present
 from ..formats.numerals import NumericText
 from ..formats.spelling import PLAIN_NUMBER, as_instant, shortest_text
-from ..state.key_clashes import KeyClashes
 from ..state.key_text import text_of_key
 from .keys import Key
 
@@ -119,15 +118,7 @@ def are_interchangeable(one: Any, other: Any) -> bool:
 class JoinKey(Key):
     def __init__(self, option: KeyOption, step: str, grouping: Grouping) -> None:
         super().__init__(option, step)
-        self.clashes = _NoClashes(step)
         self._grouping = grouping
 
     def routed(self, keys: Sequence[Any]) -> Sequence[Any]:
         return keys if self._grouping.is_narrow else self._grouping.groups(keys)
-
-
-class _NoClashes(KeyClashes):
-    """Join keys do not appear in results, and 1 matches '1'."""
-
-    def _compare(self, key: Any) -> None:
-        pass

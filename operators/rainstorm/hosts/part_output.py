@@ -45,6 +45,8 @@ class PartOutput:
             sink.encoding = feed.get('encoding', '')
             sink.partition_by = feed.get('partitionBy', ())
             sink.connectors = traits_by_kind(feed)
+            if feed.get('upserts'):
+                sink.keep_groups_apart()
         return sink
 
     def take(self, built: Builder) -> tuple[list[bytes], dict[str, Any]]:

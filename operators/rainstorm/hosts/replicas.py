@@ -24,6 +24,7 @@ from collections import deque
 from time import monotonic, thread_time
 
 from .._batch import PIECE_BYTES
+from .._errors import UnsupportedError
 from .._pickled import dumps, loads
 from .._warnings import warn
 
@@ -55,6 +56,16 @@ def follow(worker: Worker, entry: bytes) -> None:
 
 def _clashes_of(worker: Worker) -> list[KeyClashes]:
     return [key.clashes for node in worker.graph.nodes for key in node.keys]
+
+
+def _compare_keys(worker: Worker, reported: list[list[Any]]) -> None:
+    """A clash with the keys of another process fails the job, because its record is already in the state (8)."""
+    try:
+        for clashes, keys in zip(_clashes_of(worker), reported):
+            for key in keys:
+                clashes.add(key)
+    except ValueError as clash:
+        raise UnsupportedError(str(clash)) from None
 
 
 def serve_as_replica(worker: Worker) -> None:
@@ -135,9 +146,7 @@ class Replica:
             if head['kind'] == 'results':
                 return head, data
             if head['kind'] == 'keys':
-                for clashes, keys in zip(_clashes_of(worker), loads(data)):
-                    for key in keys:
-                        clashes.add(key)
+                _compare_keys(worker, loads(data))
             elif head['kind'] != 'confirmed':
                 worker.connection.write(data=data, **head)
         self._die_alike()

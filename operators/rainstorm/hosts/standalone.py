@@ -223,6 +223,7 @@ class _Writer:
         if table:
             sink.key, sink.has_controls, sink.is_typed = table.key, True, True
             sink.required = table.key
+            sink.keep_groups_apart()
         return sink
 
 

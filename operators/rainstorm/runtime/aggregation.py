@@ -87,6 +87,9 @@ class Aggregation(Windowed):
         self.starts = [name for name in self.state.tables if isinstance(name, int)]
         self.is_open = set(self.starts)
         heapify(self.starts)
+        for name, table in self.state.tables.items():
+            if self.holds_states(name):
+                self.node.key.clashes.restore(table.data)
 
     def holds_states(self, table: Any) -> bool:
         return table is None or isinstance(table, int)

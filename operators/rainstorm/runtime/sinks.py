@@ -74,6 +74,14 @@ class LineSink(Operator):
         self.write = write
         self.has_rows = any(source.form.dialect is not None for source in context.graph.sources)
 
+    def keep_groups_apart(self) -> None:
+        """Call this if results replace each other by key. An aggregate before it then rejects keys that look alike."""
+        step = self.node.inputs[0]
+        while step.inputs and (step.is_hidden or step.kind == 'filter'):
+            step = step.inputs[0]
+        if step.kind == 'aggregate':
+            step.keys[0].clashes.rejects = True
+
     def push(self, side: int, chunk: Chunk) -> None:
         results = chunk.values
         self._results += len(results)

@@ -1,14 +1,18 @@
-"""Warns about aggregate keys that differ in Python but look the same in results, such as a date and its ISO string."""
+"""Rejects aggregate keys that differ in Python but look the same in results, such as a date and its ISO string.
+
+That matters only before a sink with `keep='last'`, where one group would replace the other.
+"""
 
 from __future__ import annotations
 
+from itertools import islice
+
 from .._results import json_writer
-from .._warnings import warn
 from .nan_keys import NEVER_NAN, canonical
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
     from typing import Any
 
 # Distinct keys that are compared. The limit keeps the memory of an endless stream bounded.
@@ -23,34 +27,44 @@ class KeyClashes:
 
     def __init__(self, name: str) -> None:
         self.name = name
+        self.rejects = False
         self.skipped: set[type] = set()
         self.known: set[Any] = set()
         self.on_new: Callable[[Any], None] = self._compare
         self._by_text: dict[Any, Any] = {}
 
     def add(self, key: Any) -> Any:
-        """Return the canonical form of `key`."""
+        """Return the canonical form of `key`. Raises ValueError if it looks like another."""
         key = canonical(key)
         if self.skipped or key in self.known:
             return key
-        self.known.add(key)
         self.on_new(key)
+        self.known.add(key)
         if len(self.known) >= COMPARED_KEYS:
             self.skipped.update(NEVER_NAN)
             self.known.clear()
             self._by_text.clear()
         return key
 
-    def _compare(self, key: Any) -> None:
+    def restore(self, keys: Iterable[Any]) -> None:
+        """Notes the keys of a restored state, which an earlier process has accepted."""
+        if self.rejects and not self.skipped:
+            for key in islice(keys, max(0, COMPARED_KEYS - len(self._by_text))):
+                self._first_alike(key)
+
+    def _first_alike(self, key: Any) -> Any:
         try:
-            text = text_of(key)
+            return self._by_text.setdefault(text_of(key), key)
         except (TypeError, ValueError):
-            return  # A later step may convert it. If not, writing the result reports the error.
-        other = self._by_text.setdefault(text, key)
-        if other is not key:
-            warn(f'key clash in {self.name}',
-                 f'the keys {other!r} and {key!r} of {self.name} are separate groups but look the same in the output, '
-                 'and `keep: last` keeps only one of them; convert the keys to one type')
+            return key  # writing the result reports the error
+
+    def _compare(self, key: Any) -> None:
+        other = self._first_alike(key) if self.rejects else key
+        if other is not key and other != key:
+            raise ValueError(
+                f'the keys {other!r} and {key!r} of {self.name} are separate groups but look the same in the output, '
+                'so `keep: last` would keep only one of them; convert the keys to one type'
+            )
 
 
 def text_of(key: Any) -> Any:

@@ -210,39 +210,28 @@ class Keys(unittest.TestCase):
 class KeyClashes(unittest.TestCase):
     DAY = date(2026, 1, 2)
 
-    def setUp(self):
-        patch = mock.patch('rainstorm.state.key_clashes.warn')
-        self.warn = patch.start()
-        self.addCleanup(patch.stop)
-
-    def counting(self, keys, **options):
+    def counting(self, keys, rejects=True, **options):
         stream = rainstorm.jsonl()
         stream.filter(bool)
         stream.aggregate(key=lambda record: keys[record['key']], **options)(lambda record, count=0: count + 1)
+        stream._node.keys[0].clashes.rejects = rejects
         return stream, [{'key': place, 'at': 1_700_000_000} for place in range(len(keys))] * 2
 
-    def test_keys_that_look_the_same_get_a_warning(self):
+    def test_keys_that_look_the_same_are_rejected_only_before_an_upsert(self):
         pairs = [(self.DAY, '2026-01-02'), ('2026-01-02', self.DAY), (1, '1'), (None, float('nan')),
                  (Status.PAID, 'paid'), (Decimal('0.1'), 0.1), (('a', self.DAY), ('a', '2026-01-02'))]
         for pair in pairs:
             for options in ({}, {'time': 'at', 'every': '1h'}, {'time': 'at', 'gap': '1h'}):
                 with self.subTest(pair, **options):
-                    self.warn.reset_mock()
-                    stream, records = self.counting(pair, **options)
+                    stream, records = self.counting(pair, rejects=False, **options)
                     self.assertEqual([result['value'] for result in stream.test(*records)], [2, 2])
-                    self.warn.assert_called_once()
-                    self.assertIn(f'the keys {pair[0]!r} and {pair[1]!r} of', self.warn.call_args.args[1])
+                    stream, records = self.counting(pair, **options)
+                    with self.assertRaisesRegex(ValueError, 'separate groups but look the same'):
+                        stream.test(*records)
 
-    def test_they_get_it_before_they_go_to_different_tasks(self):
-        stream, records = self.counting([self.DAY, '2026-01-02'], time='at', every='1h')
-        clock = Task(stream, random.Random(1), times='given', records={'format': 'jsonl'})
-        clock.tell('batch', {'records': 4}, ''.join(f'{json.dumps(record)}\n' for record in records).encode())
-        self.warn.assert_called_once()
-
-    def test_keys_of_several_types_that_look_different_get_none(self):
+    def test_keys_of_several_types_that_look_different_are_accepted(self):
         stream, records = self.counting([self.DAY, 'unknown', None, 1, 1.0, ('a', 1), object()])
         self.assertEqual([result['value'] for result in stream.test(*records)], [2, 2, 2, 4, 2, 2])
-        self.warn.assert_not_called()
 
     @mock.patch('rainstorm.state.key_clashes.COMPARED_KEYS', 2)
     def test_nan_is_still_one_key_after_the_compared_keys(self):
