@@ -35,4 +35,4 @@ def _declared_fields(result: Any) -> Collection[str]:
     """Those that are known without writing the result."""
     if isinstance(result, Row):
         return result._names
-    return getattr(type(result), '_fields', None) or getattr(type(result), '__dataclass_fields__', ())
+    return getattr(type(result), '_fields', getattr(type(result), '__dataclass_fields__', ()))
