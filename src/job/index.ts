@@ -93,9 +93,7 @@ export {
   type SinkAgain,
   type SinkFormat,
   type SinkHeader,
-  type SinkKeep,
   type SinkSpec,
-  type SourceFormat,
   type SourceSpec,
 } from './endpoint-specs.ts';
 export {
@@ -250,7 +248,6 @@ export {
   jobSpecJsonSchema,
   PROCESSES_MAX,
   STAGE_TYPES,
-  STAGES_MAX,
   sinkSettings,
   sourceSettings,
   TASKS_MAX,
@@ -362,10 +359,8 @@ export {
   formatPositional,
   formerPositionals,
   looksPositional,
-  type PositionalJob,
   parsePositional,
 } from './positional.ts';
-export { POSITIONAL_FORM } from './positional-form.ts';
 export {
   type CompiledQuery,
   compiledQuery,
@@ -409,8 +404,8 @@ export {
   SECOND_RELEASE_FEATURES,
   withoutParts,
 } from './released-features.ts';
-export { type ResolvedDelivery, resolveDelivery } from './resolve-delivery.ts';
-export { type ResolvedKeys, resolveKeys, type StageGroups, stageGroups } from './resolve-keys.ts';
+export { resolveDelivery } from './resolve-delivery.ts';
+export { resolveKeys, type StageGroups, stageGroups } from './resolve-keys.ts';
 export {
   addToRanges,
   isRetried,
@@ -438,7 +433,7 @@ export { formatSchemaFile, parseSchemaFile } from './schema-text.ts';
 export { isSecretName } from './secret-variables.ts';
 export { obstacleToTasks, type SerialWork, serialWork } from './serial-work.ts';
 export { readerOfSource, sendingSources, sourcesReadBy, withGroups } from './shared-sources.ts';
-export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
+export { joinShellWords, splitShellWords } from './shell-words.ts';
 export {
   ENCODINGS_API,
   notesOnLostTypes,
@@ -453,7 +448,6 @@ export {
   hasOwnLogs,
   hasSeveralWriters,
   type ResultKeys,
-  type SinkWriters,
   sinkWriters,
   whyKeysMayMeet,
   whyOneWriter,
@@ -477,7 +471,7 @@ export {
   stepsOfFile,
 } from './stage-part.ts';
 export { checkStorable } from './storable-spec.ts';
-export { decodeJobSpec, STORED_STAGES_MAX } from './stored-schema.ts';
+export { decodeJobSpec } from './stored-schema.ts';
 export { suggest } from './suggest.ts';
 export {
   describeFormat,
