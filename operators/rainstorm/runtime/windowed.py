@@ -143,7 +143,9 @@ class Windowed(StatefulOperator):
         """The record is behind a closed window. Only the aggregate's own `late` or `on_late` lets it be left out."""
         clock = self.node.clock
         if clock is None or self.context.is_retried or not (clock.has_late or self.node.on_late):
-            raise self.too_late('its window has closed')
+            could_be_sorted = clock is not None and self.context.is_finished(clock) and not self.context.is_retried
+            cause = ', because timed() sorts a large input and time= does not' if could_be_sorted else ''
+            raise self.too_late(f'its window has closed{cause}')
 
     def drop_late(self, record: Any) -> None:
         node = self.node
