@@ -71,7 +71,7 @@ class EditedTasks:
             request['edit']['repair'] = repair
         ((compiled, _),) = LocalProcess(script).ask(request)
         (known,) = compiled['queries']
-        return script, {'followed': ['in'], 'queries': {known['step']: known}}
+        return script, {'followed': ['in'], 'unbounded': ['in'], 'queries': {known['step']: known}}
 
     def _take(self, results, is_complete):
         for result in results:
