@@ -57,6 +57,7 @@ class CaseJob(EditedJob):
         return {
             'inputs': [name and {'source': name, 'name': name, 'records': records[name]} for name in sources],
             'followed': [name for name in self.tables_of(*FOLLOWED) if name in sources],
+            'unbounded': [name for name in self.tables_of(*FOLLOWED) if name in sources],
             'reloaded': [name for name in self._lookups if name in sources],
             'canRebuild': not self.tables_of('pipe'),
         }

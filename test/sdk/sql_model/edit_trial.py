@@ -106,7 +106,7 @@ class EditTrial(Trial):
         assert 'error' not in answer, answer
         [query] = answer['queries']
         self.outputs = query['plan']['outputs']
-        return {'followed': names, 'queries': {query['step']: query}}
+        return {'followed': names, 'unbounded': names, 'queries': {query['step']: query}}
 
     def transaction(self, step):
         for source in self.job.sources:

@@ -42,7 +42,7 @@ class SharedQuery:
 
     def __init__(self, sql, tasks=1, readers=0, seed=0, samples=None, fault_rate=0):
         self.script, followed, self.query = compiled(sql, samples)
-        self.members = {'followed': followed, 'queries': {self.query['step']: self.query}}
+        self.members = {'followed': followed, 'unbounded': followed, 'queries': {self.query['step']: self.query}}
         self.rng, self.events, self.lines, self._fault_rate = Random(seed), Counter(), [], fault_rate
         self.job = self._new_job(tasks, readers)
 

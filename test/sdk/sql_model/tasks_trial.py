@@ -57,7 +57,7 @@ class TasksTrial(Trial):
         scans = described_scans(graph, query, binding)
         self.scannable = {side: scan['receivers'] for side, scan in enumerate(scans) if 'obstacle' not in scan}
         stored = {'digest': query.digest, 'binding': binding.encode(), 'threads': 1}
-        self.members = {'followed': followed, 'queries': {'sql': stored}}
+        self.members = {'followed': followed, 'unbounded': followed, 'queries': {'sql': stored}}
         with ExitStack() as stack:
             stack.enter_context(mock.patch.object(view, 'SLACK_ROWS', self.rng.choice([0, 1000])))
             if self.has_small_parts():

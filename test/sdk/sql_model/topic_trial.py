@@ -77,7 +77,7 @@ class TopicTrial:
         self.source = process.stream['sources'][0]['name']
         facts = {'follow': True, 'connector': 'kafka', 'envelope': False, 'partitions': [], 'isPartitioned': True}
         ((compiled, _),) = process.ask({'kind': 'compile', 'sources': {self.source: facts}, 'stored': {}})
-        members = {'queries': {'sql': compiled['queries'][0]}, 'followed': [self.source]}
+        members = {'queries': {'sql': compiled['queries'][0]}, 'followed': [self.source], 'unbounded': [self.source]}
         self.events, self.results, self.now, self.ids, self.sizes = Counter(), [], EPOCH, 0, []
         with mock.patch.object(jobs, 'Task', CountingTask), mock.patch.object(jobs.Job, 'task_type', CountingTask):
             self.job = jobs.Job(script, members, tasks, self.rng, self.events, self.take_results)
