@@ -142,7 +142,8 @@ The original positional command line also runs a job:
 \`rainstorm <command> --help\` lists the options of a command.
 
 Exit codes: 0 success, 1 the job or a check failed, 2 usage error, 3 the data
-directory or cluster cannot be reached, 4 some records failed, 130 interrupted and resumable.
+directory or cluster cannot be reached, 4 some records failed, 130 interrupted
+and resumable.
 
 ${topicList()}`;
 }

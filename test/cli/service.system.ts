@@ -51,6 +51,7 @@ test('a unit follows only the tables that its command names', async (t) => {
   writeFileSync(join(cwd, 'job.sql'), '');
   const { stdout } = await command(cwd, ['service', 'run', 'job.sql', '--follow=a.csv,b']);
   t.regex(stdout, /^ExecStart=.* run job\.sql --follow=a\.csv,b$/m);
+  t.regex(stdout, /^RestartPreventExitStatus=4$/m, 'dead letters cause no restart');
 });
 
 test('a unit that could not work, or would discard results at each start, is refused', async (t) => {

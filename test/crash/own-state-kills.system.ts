@@ -99,7 +99,7 @@ async function runKilled(t: ExecutionContext, { program, source, kills, isPatter
     t.is(killed.signal, 'SIGKILL', `${failpoint}: ${killed.stderr}`);
   }
   const { code, stderr } = await start(words);
-  t.is(code, 0, stderr);
+  t.is(code, 4, stderr);
   return { results: linesOf(readFileSync(join(cwd, 'out'), 'utf8')), stderr, cwd };
 }
 

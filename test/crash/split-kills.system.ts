@@ -12,7 +12,12 @@ const FILES = 200;
 const LINES = 40;
 const START = 1_700_000_000;
 
-async function prepare(t: ExecutionContext, source: string, steps: string, maxDeadLetters = 0): Promise<KilledRun> {
+async function prepare(
+  t: ExecutionContext,
+  source: string,
+  steps: string,
+  maxDeadLetters = 0,
+): Promise<KilledRun> {
   const dir = tmpDir(t);
   mkdirSync(join(dir, 'in'));
   writeFileSync(join(dir, 's.py'), `import rainstorm\ns = rainstorm.jsonl()\n${steps}\ns.run()\n`);

@@ -14,6 +14,13 @@ const PACKAGE = 'operators/rainstorm';
 
 const ENGINE: readonly Bug[] = [
   {
+    name: 'a load forgets the dead letters of the run before it',
+    file: 'src/job-manager/accept/earlier-letters.ts',
+    from: 'if (!withOwn) return;',
+    to: 'return;',
+    caughtBy: ['test/e2e/accounting.job.ts', 'load into'],
+  },
+  {
     name: 'HyDFS accepts an append of an old epoch',
     file: 'src/hydfs/file-state.ts',
     from: "  if (epoch < writer.epoch) return { kind: 'fenced', newest: writer.epoch };\n  if (epoch > writer.epoch) return { kind: 'not-open'",

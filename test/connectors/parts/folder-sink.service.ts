@@ -204,7 +204,10 @@ testUnless(toolsMissing, 'a late field shows in a partitioned folder', async (t)
   place.write('in.jsonl', '{"id":1,"k":"a","x":1}\n');
   await place.done(t, archiving(place, sink));
   place.write('in.jsonl', '{"id":2,"k":"b","x":1.5,"late":true}\n{"id":3,"k":"c","x":"text"}\n');
-  t.regex(await place.doneWithLetters(t, archiving(place, sink)), /earlier files in archive\/ lack/);
+  t.regex(
+    await place.doneWithLetters(t, archiving(place, sink)),
+    /earlier files in archive\/ lack/,
+  );
   const expected = [
     { id: 1, k: 'a', x: 1, late: null },
     { id: 2, k: 'b', x: 1.5, late: true },

@@ -181,7 +181,7 @@ testUnless(postgresMissing, 'a load tells empty strings from nulls', async (t) =
     statements.push(`COPY (FROM '${name}.csv') TO '${url(name)}'`);
   }
   place.write('load.sql', statements.join(';\n'));
-  await place.done(t, ['run', 'load.sql']);
+  await place.doneWithLetters(t, ['run', 'load.sql']);
   const rows = ['1||a', '2|K|NULL', '3|x,"",y|', 'NULL|NULL|'];
   for (const name of Object.keys(files))
     t.deepEqual(await server.sql(`TABLE ${name} ORDER BY 1`), rows, name);

@@ -14,6 +14,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
+# For jobs whose dead letters are compared with an oracle.
+TOLERANT = '--max-dead-letters=1000000'
 PATIENCE_SECONDS = 180
 POLL_SECONDS = 0.02
 
@@ -29,7 +31,7 @@ class Job:
 
     def __init__(self, executable, folder, name, sink, options=(), is_strict=True):
         self._executable, self._folder, self._name, self._sink = executable, folder, name, sink
-        self._options = [*options, '--strict'] if is_strict else options
+        self._options = [*options, '--strict'] if is_strict else [*options, TOLERANT]
         self._process = None
         self.kills = 0
 
