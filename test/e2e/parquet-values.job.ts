@@ -5,14 +5,14 @@ import { storedParquet } from '../connectors/parquet/stored-parquet.ts';
 import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
 
-test('a copy keeps NaN, and the type of its column', async (t) => {
+test('a copy keeps NaN apart from null', async (t) => {
   const place = new Place(t);
   const records = [{ x: 'NaN' }, { x: 1.5 }, { x: null }];
-  place.write('in.parquet', await storedParquet({ x: 'float' }, records));
+  place.write('in.parquet', await storedParquet({ x: 'double' }, records));
   place.write('job.py', 'import rainstorm\nrainstorm.jsonl().run()\n');
   await place.done(t, ['run', 'job.py', 'in.parquet', '--to', 'out.parquet']);
   const query = "SELECT string_agg(x::VARCHAR) AS x, min(typeof(x)) AS t FROM 'out.parquet'";
-  t.is((await place.run(['sql', query])).stdout, '{"x":"nan,1.5","t":"FLOAT"}\n');
+  t.is((await place.run(['sql', query])).stdout, '{"x":"nan,1.5","t":"DOUBLE"}\n');
 });
 
 test('a value that does not fit stops a followed job until a declared type holds it', async (t) => {

@@ -111,10 +111,8 @@ export function mapLeaves(type: DataType, replace: (leaf: DataType) => DataType)
 }
 
 /** A reported type, with what only the source knows: a decimal's precision, a unit, or that a dictionary is a map. */
-export function refined(reported: DataType, source: DataType, isCopied = false): DataType {
+export function refined(reported: DataType, source: DataType): DataType {
   if (reported.kind === 'null') return source;
-  // Python reports NaN and infinity as doubles, also in a record that no step has changed.
-  if (isCopied && reported.kind === 'double' && source.kind === 'float') return source;
   if (reported.kind === 'decimal' && source.kind === 'decimal') {
     // Only a query reports a precision, which may have widened since its first plan.
     const hasWidened = (reported.precision ?? 0) > (source.precision ?? Infinity);
@@ -122,7 +120,7 @@ export function refined(reported: DataType, source: DataType, isCopied = false):
   }
   if (source.kind === `${reported.kind}_ns`) return source;
   if (reported.kind === 'list' && source.kind === 'list') {
-    return { kind: 'list', item: refined(reported.item, source.item, isCopied) };
+    return { kind: 'list', item: refined(reported.item, source.item) };
   }
   if (reported.kind !== 'struct') return reported;
   if (source.kind === 'map') {
@@ -132,13 +130,13 @@ export function refined(reported: DataType, source: DataType, isCopied = false):
     return {
       kind: 'map',
       key: unambiguous(source.key),
-      value: refined(first, source.value, isCopied),
+      value: refined(first, source.value),
     };
   }
   if (source.kind !== 'struct') return reported;
   const fields = new Map(source.fields);
   for (const [name, type] of reported.fields) {
-    fields.set(name, refined(type, source.fields.get(name) ?? UNKNOWN, isCopied));
+    fields.set(name, refined(type, source.fields.get(name) ?? UNKNOWN));
   }
   return { kind: 'struct', fields };
 }

@@ -190,7 +190,7 @@ export class RowReader {
       const known = this.#keepsRecords ? ofSource : unambiguous(ofSource);
       if (ofStep !== undefined) {
         const encoded = hasBase64(ofSource) && { encoded: ofSource };
-        typing.set(name, { type: refined(ofStep, known, this.#keepsRecords), ...encoded });
+        typing.set(name, { type: refined(ofStep, known), ...encoded });
       } else if (this.#keepsRecords) {
         typing.set(name, { type: known });
       } else {

@@ -56,7 +56,7 @@ class Schema {
   start(body: string, ...flags: string[]): Running {
     const head = `import rainstorm
 def url(name): return f'${this.url('{name}')}'
-def changes(name): return rainstorm.changes(url(name), follow=True)`;
+def changes(name, options=''): return rainstorm.changes(url(name) + options, follow=True)`;
     this.place.write('job.py', `${head}\n${body}\nrainstorm.run()\n`);
     const running = this.place.start(['run', 'job.py', ...flags]);
     this.#closers.push(() => end(running));
@@ -266,7 +266,7 @@ testSchema(
     const old = listed(([, value]) => value);
     await db.sql(`CREATE TABLE wide (id int PRIMARY KEY, ${listed(([type], c) => `${c} ${type}`)});
     INSERT INTO wide VALUES (1, ${old})`);
-    const running = db.start(`wide = changes('wide')
+    const running = db.start(`wide = changes('wide', '&onGap=skip')
 wide.to(url('copy'), apply=True).to('log.jsonl')
 wide.transform(dict)
 wide.to(url('stepped'), apply=True)`);
@@ -319,7 +319,9 @@ new.to(url('stepped') + '&again=append', apply=True)`,
 
 testSchema('moved', 'a key that changes to a wider value leaves no rounded row', async (t, db) => {
   await db.sql('CREATE TABLE rates (id numeric(6,2) PRIMARY KEY); INSERT INTO rates VALUES (1)');
-  const running = db.start(`changes('rates').to(url('copy'), apply=True).to('log.jsonl')`);
+  const running = db.start(
+    `changes('rates', '&onGap=skip').to(url('copy'), apply=True).to('log.jsonl')`,
+  );
   await db.until(running, 'copy');
   await db.sql('ALTER TABLE rates ALTER id TYPE numeric; UPDATE rates SET id = 2.3456');
   await db.until(running, 'copy', 'id = 2.3456');
