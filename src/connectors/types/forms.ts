@@ -127,11 +127,7 @@ export function refined(reported: DataType, source: DataType): DataType {
     const [first = UNKNOWN, ...others] = reported.fields.values();
     const isUniform = others.every(({ kind }) => kind === first.kind);
     if (!isUniform) return reported;
-    return {
-      kind: 'map',
-      key: unambiguous(source.key),
-      value: refined(first, source.value),
-    };
+    return { kind: 'map', key: unambiguous(source.key), value: refined(first, source.value) };
   }
   if (source.kind !== 'struct') return reported;
   const fields = new Map(source.fields);
