@@ -12,7 +12,7 @@ import { faultTable } from './fault-table.ts';
 export type FaultCode = keyof typeof faultTable;
 
 /** The placeholders of a template: `'cannot read {path}: {reason}'` gives `'path' | 'reason'`. */
-type ParameterNames<S extends string> = S extends `${string}{${infer Name}}${infer Rest}`
+export type ParameterNames<S extends string> = S extends `${string}{${infer Name}}${infer Rest}`
   ? Name | ParameterNames<Rest>
   : never;
 
@@ -102,7 +102,13 @@ function formatMessage(
   code: FaultCode,
   parameters: Readonly<Record<string, string | number>>,
 ): string {
-  const template = `${faultTable[code].says}{position}{releases}{also}`;
+  return fillTemplate(`${faultTable[code].says}{position}{releases}{also}`, parameters);
+}
+
+export function fillTemplate(
+  template: string,
+  parameters: Readonly<Record<string, string | number>>,
+): string {
   return template.replace(PLACEHOLDER, (_, name: string, semicolon: string) => {
     const value = withoutQueryValues(String(parameters[name] ?? ''));
     return semicolon ? `${withoutFullStop(value)};` : value;

@@ -83,4 +83,12 @@ export {
 } from './system/index.ts';
 export { truncate } from './truncate.ts';
 export { UncachedFile } from './uncached-file.ts';
+export {
+  isWarningLine,
+  receivedWarning,
+  type Warning,
+  type WarningCode,
+  warning,
+  warningLine,
+} from './warnings.ts';
 export { withTimeout } from './with-timeout.ts';
