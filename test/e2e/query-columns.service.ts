@@ -82,7 +82,7 @@ function spelled({ isTyped }: Database, columns: string): string {
 inBoth('bounded queries without results give a table their columns', async (t, place, db) => {
   const load = async (query: string, columns: string): Promise<string> => {
     place.write('q.sql', `COPY (${query}) TO '${db.url('loads')}'`);
-    const { code, stderr } = await place.run(['run', 'q.sql', '--overwrite']);
+    const { code, stderr } = await place.run(['run', 'q.sql', '--replace-rows']);
     t.is(code, 0, stderr);
     t.is(await db.columns('loads'), spelled(db, columns));
     return oneLine(stderr).replace(/\s+/g, ' ');

@@ -7,13 +7,7 @@ import { type Outcome, parseOutcome, predict } from './predict.ts';
 import { REWORDED_SAMPLES, SAMPLES } from './sampled-lines.ts';
 
 /** These come from the client, the queue of dead letters or the running job, so `decide` must not refuse. */
-const EXITS_FROM_ELSEWHERE = [
-  '1',
-  '1 JOB_FAILED',
-  '1 OPERATOR_GRAPH_REFUSED',
-  '2 RETRY_NEEDS_STREAM',
-  '2 STDIN_OTHER',
-];
+const EXITS_FROM_ELSEWHERE = ['1', '1 JOB_FAILED', '2 RETRY_NEEDS_STREAM', '2 STDIN_OTHER'];
 
 /** This version fails when the database denies it the table, so the table of outcomes does not show its plan. */
 const FAILING_VERSION = 'sql followed table taken query run';

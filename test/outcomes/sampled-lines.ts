@@ -9,7 +9,7 @@ export const SAMPLES = {
   ],
   'loaded tables': [
     'py bounded appended finished - run',
-    'py bounded appended finished - run --overwrite',
+    'py bounded appended finished - run --replace-rows',
     'py bounded appended finished query update --overwrite',
     'step bounded table finished step retry',
   ],
