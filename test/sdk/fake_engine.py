@@ -207,6 +207,9 @@ class Task:
             # Batches may be in flight, so the process can be ahead of the log's position.
             self.snapshot = max(self.settled, len(self.log) - self.random.choice((0, 0, 3))), []
         (answer, part), = self.process.ask({'kind': 'snapshot', 'extend': self.stored_parts is not None})
+        if answer.get('postponed'):
+            self.snapshot = None
+            return
         begin, parts = self.snapshot
         if answer.get('extends') and not parts:
             parts += self.log[:self.stored_parts]

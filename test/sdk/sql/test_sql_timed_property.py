@@ -36,7 +36,6 @@ BUGS = {
 }
 
 
-@mock.patch.object(table_clock, 'warn_of_late', mock.Mock())
 class TimedTopics(unittest.TestCase):
     def test_windows_equal_those_of_the_model(self):
         for seed in range(scaled(3, 12)):
