@@ -1,5 +1,5 @@
 /** The exit code of the commands that leave a job with dead letters. */
-import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { oneLine } from '../helpers/one-line.ts';
@@ -124,6 +124,26 @@ test('a later run keeps the dead letters of input that it does not read again', 
   t.is(await run('clean.csv', 'c.jsonl'), 0, 'its own results are whole');
   t.deepEqual(await kept(), ['3,free', '6,none']);
 });
+
+for (const [kind, output, option, code] of [
+  ['a run over a folder', 'out.jsonl', '--overwrite', 0],
+  ['a reload', 'sqlite:shop.db/out?again=new-files', '--replace-rows', 4],
+] as const) {
+  test(`${kind} keeps the dead letters of a file that is gone`, async (t) => {
+    const { cwd, call } = shop(t);
+    const run = ['sql', "FROM 'in'", '--types', 'n=INT', '--name', 'q', '-o', output];
+    mkdirSync(join(cwd, 'in'));
+    writeFileSync(join(cwd, 'in/mon.csv'), 'id,n\n1,1\n2,gone\n');
+    writeFileSync(join(cwd, 'in/tue.csv'), 'id,n\n3,1\n4,corrected\n');
+    t.is((await call(...run)).code, 4);
+    rmSync(join(cwd, 'in/mon.csv'));
+    writeFileSync(join(cwd, 'in/tue.csv'), 'id,n\n3,1\n4,2\n');
+    const again = await call(...run, option);
+    t.is(again.code, code, again.stderr);
+    const { stdout } = await call('dlq', 'ls', 'q', '--earlier');
+    t.regex(stdout, /^1 .*record 2 of in\/mon\.csv.*\n$/);
+  });
+}
 
 test('verify exits with 1 for a job that has failed before the end of its input', async (t) => {
   const { cwd, call } = shop(t);

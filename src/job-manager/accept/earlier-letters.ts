@@ -22,6 +22,8 @@ interface Inheritance {
   readonly withOwn: boolean;
   /** Those that it has inherited; true by default. */
   readonly withEarlier?: boolean;
+  /** The files that the job reads again. Their letters are left out. */
+  readonly reread?: ReadonlySet<string>;
 }
 
 /** Adds letters of an earlier run to those of the job `id`. */
@@ -42,6 +44,8 @@ export async function inheritLetters(
     text = '';
   };
   for await (const letter of openLetters(fs, inheritance)) {
+    const record = letter.source ?? letter.id;
+    if (inheritance.reread?.has(record.slice(0, record.lastIndexOf(':')))) continue;
     text += `${JSON.stringify(letter)}\n`;
     if (text.length >= APPEND_CHARS) await flush();
   }

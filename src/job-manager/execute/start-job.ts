@@ -28,7 +28,7 @@ import { isResting, type JobView, STARTED_OVER } from '../../leader/index.ts';
 import { errorCode } from '../../storage/index.ts';
 import { keepLetters } from '../accept/kept-letters.ts';
 import { confirmLeadership, unlessRefused } from '../accept/unless-refused.ts';
-import type { Context } from '../decide/command.ts';
+import { type Context, resetsHistory } from '../decide/command.ts';
 import type { EarlierJob, Facts } from '../decide/facts.ts';
 import type { StartPlan } from '../decide/plan.ts';
 import { inheritDelivered } from '../resolve/external-systems.ts';
@@ -57,7 +57,8 @@ export async function startJob(
   const warnings = await unlessRefused(options, id, async () => {
     await storeMoves(options, facts);
     const isRebuild = role.kind !== 'run' || role.rebuilt !== null;
-    await keepLetters(fs, { ...job, isRebuild }, replacedJobs(options, plan));
+    const isReset = !isRebuild && resetsHistory(command, role);
+    await keepLetters(fs, { ...job, isRebuild, isReset }, replacedJobs(options, plan));
     const roomWarnings = old === null ? await makeRoom(options, plan, facts.earlier) : [];
     await confirmLeadership(options);
     if (old !== null) checkUnchanged(options, old.view);
