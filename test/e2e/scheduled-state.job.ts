@@ -72,7 +72,12 @@ test.serial('a run that does not count leaves the state as it was', async (t) =>
   await load.gives(['a 7'], ...strict);
 
   load.place.write('load.sql', TOTALS.replace('sum', 'max'));
-  await load.fails(2, /cannot continue its earlier runs.*--replace-rows/, ...strict);
+  await load.fails(
+    2,
+    /cannot continue its earlier runs.*--drop-state sql.*--replace-rows/,
+    ...strict,
+  );
+  await load.add('shop,n', 'a,3').gives(['a 3'], ...strict, '--drop-state', 'sql');
   await load.gives(['a 4'], ...strict, '--replace-rows');
 });
 

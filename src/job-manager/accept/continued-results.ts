@@ -42,6 +42,11 @@ export function reloadAdvice(spec: JobSpec): string {
   return "reset the group's offsets, empty the output, and pass --overwrite once";
 }
 
+/** For messages: how a job discards all of its state, and still reads only new input. */
+function dropAdvice({ steps }: StateNeed): string {
+  return `to start with empty state, pass ${steps.map((step) => `--drop-state ${step}`).join(' ')} once`;
+}
+
 /** An export of a topic's new messages must not replace the previous one. @throws EXPORT_EXISTS */
 export async function checkExports(
   fs: FileSystem,
@@ -100,11 +105,12 @@ export async function startWithoutState(
 ): Promise<string[]> {
   const { spec } = job;
   const sinks = sinkSpecs(spec);
+  const steps = need.steps.join(', ');
   if (seen !== null && sinks.every(isUpsert) && (await readAllAgain(fs, job, seen)))
-    return [`earlier runs kept no state for ${need.step}, so this one reads all files again`];
+    return [`earlier runs kept no state for ${steps}, so this one reads all files again`];
   if (!need.hasJoin && !sinks.some(isUpsert))
-    return [`earlier runs kept no state for ${need.step}, so it starts empty`];
-  const problem = `they kept no state for ${need.step}; to start it empty, pass --drop-state ${need.step} once`;
+    return [`earlier runs kept no state for ${steps}, so it starts empty`];
+  const problem = `they kept no state for ${steps}; ${dropAdvice(need)}`;
   throw stateMissing(spec, problem, reloadAdvice(spec));
 }
 

@@ -112,7 +112,7 @@ export async function seedEarlierState(
     origins,
     dropState,
     refused,
-    remedy: 'start that step empty with --drop-state and its name',
+    remedy: `start a step empty with --drop-state ${plan.spec.queries?.at(0)?.step ?? 'STEP'}`,
   });
   try {
     const name = earlierStateFileName(plan.id);

@@ -9,12 +9,20 @@
 import type { SubmitRequest } from '../../api/index.ts';
 import { resolveInputLists } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobPlan, type JobSpec, keepsState, planJob, sinkSpecs } from '../../job/index.ts';
+import {
+  earlierStateFileName,
+  type JobPlan,
+  type JobSpec,
+  keepsState,
+  planJob,
+  sinkSpecs,
+} from '../../job/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import type { ResolvedJob } from '../resolve/passes.ts';
 import { type OpenedJob, type ResolveJobOptions, resolveJob } from '../resolve/resolve-job.ts';
 import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
+import { removeFile } from '../stored/job-disk.ts';
 import { refusePartialTables } from '../streams/lookup-tables.ts';
 import {
   checkExports,
@@ -69,6 +77,8 @@ export async function resolveRun(
 
   const need = command.stateless ? null : stateNeed(bounded, job, skipsSeen);
   if (need !== null) {
+    const dropsAll = need.steps.every((step) => command.dropState?.includes(step));
+    if (dropsAll) await removeFile(fs, earlierStateFileName(id));
     const saved = (await runOfEarlierState(fs, id))?.spec ?? null;
     const stateful = { id, job, listed: listed.spec, bounded, skipsSeen, need, saved };
     resolved = await resolveWithState(options, stateful);
@@ -78,7 +88,7 @@ export async function resolveRun(
         ? previous !== null && isScheduledLoad(previous) && inherited.isRead
         : !seen.isEmpty;
     if (saved !== null) checkUpserts(resolved.spec, saved, destinations);
-    else if (hasLoaded && command.dropState === undefined)
+    else if (hasLoaded && !dropsAll)
       notes.push(...(await startWithoutState(fs, { id, spec: resolved.spec }, { need, seen })));
   } else {
     review?.check(bounded);

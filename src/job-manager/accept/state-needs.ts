@@ -30,8 +30,8 @@ interface Stateful {
 
 /** What a scheduled run would lose by starting empty. */
 export interface StateNeed {
-  /** The first step that has state. */
-  readonly step: string;
+  /** The steps that have state. A query is one step. */
+  readonly steps: readonly string[];
   /** A new record may match those of earlier runs. */
   readonly hasJoin: boolean;
 }
@@ -49,7 +49,7 @@ export function stateNeed(spec: JobSpec, job: OpenedJob, skipsSeen: boolean): St
     stateful.every(({ kind }) => kind === 'total') &&
     spec.sources.every(({ splits }) => splits === undefined) &&
     !sinkSpecs(spec).some(isUpsert);
-  return appendsTotals ? null : { step: stateful[0].step, hasJoin };
+  return appendsTotals ? null : { steps: [...new Set(stateful.map(({ step }) => step))], hasJoin };
 }
 
 /** The numbers of the sources that each run reads whole. Stdin has new records in each run, but no history. */
