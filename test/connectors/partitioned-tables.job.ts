@@ -100,7 +100,7 @@ test('new-files reads the same content once in each partition', async (t) => {
   writeAll(place, { 'stock/day=1/a': '{"left":0}\n', 'stock/day=2/a': '{"left":0}\n' });
   await place.done(t, run);
   writeAll(place, { 'stock/day=2/copy': '{"left":0}\n', 'stock/day=3/a': '{"left":0}\n' });
-  await place.done(t, run);
+  await place.done(t, [...run, '--skip-copies']);
   t.deepEqual(
     place.lines(),
     [1, 2, 3].map((day) => `{"left":0,"day":${day}}`),

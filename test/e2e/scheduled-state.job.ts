@@ -122,6 +122,18 @@ test.serial('each run reads the lookup table of a total again', async (t) => {
   await load.add('shop,n', 'a,4', 'b,8').gives(['Oslo 7', 'Rome 8']);
 });
 
+test.serial('lookups alone are no state, so the query may be edited', async (t) => {
+  const joins = ['a', 'b'].map(
+    (side) => `JOIN lookup('shops.csv') ${side} ON ${side}.shop = i.${side}`,
+  );
+  const query = `SELECT a.city AS start, b.city AS goal FROM 'in' i ${joins.join(' ')}`;
+  const load = new Load(t, query, APPENDED);
+  load.place.write('shops.csv', 'shop,city\nx,Oslo\ny,Rome\n');
+  await load.add('a,b', 'x,y').gives(['Oslo Rome']);
+  load.place.write('load.sql', `${query} WHERE i.a <> i.b`);
+  await load.add('a,b', 'x,x', 'y,x').gives(['Oslo Rome', 'Rome Oslo']);
+});
+
 test.serial('a deduplication remembers the keys of earlier runs', async (t) => {
   const load = new Load(t, "SELECT DISTINCT shop FROM 'in'", APPENDED);
   await load.add('shop,n', 'a,1', 'a,2').gives(['a']);

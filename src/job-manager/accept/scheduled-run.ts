@@ -35,7 +35,7 @@ import { isScheduledLoad, previousQueries } from './continued-sources.ts';
 import { runOfEarlierState, seedEarlierState } from './earlier-state.ts';
 import { type FileChoices, InputReview, skippedBy } from './input-review.ts';
 import { inheritHistory } from './new-files.ts';
-import { resolveWithState, stateNeed } from './state-needs.ts';
+import { resolveWithState, type StatefulRun, type StateNeed, stateNeed } from './state-needs.ts';
 
 type Options = ResolveJobOptions & { readonly fs: FileSystem; readonly known: KnownJobs };
 
@@ -68,32 +68,45 @@ export async function resolveRun(
   const listed = await resolveInputLists(fs, id, spec, review);
   if (seen !== null) await refusePartialTables({ id, spec: listed.spec }, run.job.streams, fs);
   const job = { ...run.job, previous: previousQueries(known, spec.name) };
-  let resolved = await resolveJob(id, job, listed.spec.sources, options);
-  const notes = [...inherited.notes, ...listed.notes];
+  const bounded = await resolveJob(id, job, listed.spec.sources, options);
   const skipsSeen = seen !== null;
-  const bounded = resolved.spec;
-  if (previous !== null && inherited.isRead && command.restart !== true)
-    await checkEarlierResults(options, run, { bounded, previous, skipsSeen });
+  const hasRead = previous !== null && inherited.isRead;
+  if (hasRead && command.restart !== true)
+    await checkEarlierResults(options, run, { bounded: bounded.spec, previous, skipsSeen });
 
-  const need = command.stateless ? null : stateNeed(bounded, job, skipsSeen);
-  if (need !== null) {
-    const dropsAll = need.steps.every((step) => command.dropState?.includes(step));
-    if (dropsAll) await removeFile(fs, earlierStateFileName(id));
-    const saved = (await runOfEarlierState(fs, id))?.spec ?? null;
-    const stateful = { id, job, listed: listed.spec, bounded, skipsSeen, need, saved };
-    resolved = await resolveWithState(options, stateful);
-    review?.check(resolved.spec);
-    const hasLoaded =
-      seen === null
-        ? previous !== null && isScheduledLoad(previous) && inherited.isRead
-        : !seen.isEmpty;
-    if (saved !== null) checkUpserts(resolved.spec, saved, destinations);
-    else if (hasLoaded && !dropsAll)
-      notes.push(...(await startWithoutState(fs, { id, spec: resolved.spec }, { need, seen })));
-  } else {
-    review?.check(bounded);
+  const stateless = { id, job, listed: listed.spec, bounded: bounded.spec, skipsSeen };
+  const stateful = command.stateless ? null : await withState(options, command, stateless);
+  const resolved = stateful?.resolved ?? bounded;
+  review?.check(resolved.spec);
+  const notes = [...inherited.notes, ...listed.notes];
+  const hasLoaded = seen === null ? hasRead && isScheduledLoad(previous) : !seen.isEmpty;
+  if (stateful?.saved) {
+    checkUpserts(resolved.spec, stateful.saved, destinations);
+  } else if (stateful !== null && hasLoaded && !dropsAll(command, stateful.need)) {
+    const { need } = stateful;
+    notes.push(...(await startWithoutState(fs, { id, spec: resolved.spec }, { need, seen })));
   }
   return { ...resolved, notes: [...notes, ...resolved.notes], skipsSeen };
+}
+
+/** The job as one that keeps its state, and the run whose state it starts with. Null if it needs none. */
+async function withState(
+  options: Options,
+  command: Command,
+  run: Omit<StatefulRun, 'need' | 'saved'>,
+): Promise<{ resolved: ResolvedJob; need: StateNeed; saved: JobSpec | null } | null> {
+  const { id, job, bounded, skipsSeen } = run;
+  const likely = stateNeed(bounded, job, skipsSeen);
+  if (likely === null) return null;
+  if (dropsAll(command, likely)) await removeFile(options.fs, earlierStateFileName(id));
+  const saved = (await runOfEarlierState(options.fs, id))?.spec ?? null;
+  const resolved = await resolveWithState(options, { ...run, need: likely, saved });
+  const need = stateNeed(resolved.spec, job, skipsSeen);
+  return need && { resolved, need, saved };
+}
+
+function dropsAll({ dropState = [] }: Command, { steps }: StateNeed): boolean {
+  return steps.every((step) => dropState.includes(step));
 }
 
 async function checkEarlierResults(

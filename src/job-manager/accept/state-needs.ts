@@ -11,15 +11,26 @@
  */
 import { startsAtAcknowledged } from '../../connectors/index.ts';
 import { type Fault, fault, isFault } from '../../core/index.ts';
-import { isPipe, isUpsert, type JobSpec, sinkSpecs, sinksOf, withSinks } from '../../job/index.ts';
+import {
+  isPipe,
+  isUpsert,
+  type JobSpec,
+  keepsState,
+  sinkSpecs,
+  sinksOf,
+  withSinks,
+} from '../../job/index.ts';
 import type { ResolvedJob } from '../resolve/passes.ts';
 import { type OpenedJob, type ResolveJobOptions, resolveJob } from '../resolve/resolve-job.ts';
 import { changingQueryOf } from '../runs/row-holders.ts';
+import type { InspectedStream } from '../streams/describe-job.ts';
 import { withLookupTables } from '../streams/lookup-tables.ts';
 import { oneTask } from '../streams/part-settings.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 
 const STATEFUL_STEPS = ['aggregate', 'join', 'process', 'unique'];
+/** The rule of the operator that holds the table of `lookup()`. */
+const VERSIONED_TABLE = 'keeps the rows of its latest version';
 const LOOKUP_ADVICE = 'to read a table whole in each run, join it with lookup()';
 
 /** A step of a Python file, an operator of a query, or a stage of another protocol. */
@@ -36,13 +47,17 @@ export interface StateNeed {
   readonly hasJoin: boolean;
 }
 
-/** @param spec the job, resolved over bounded input. Returns null if it needs no state. */
+/**
+ * Null if the job needs no state. A plan over bounded input does not show which of its joins are lookups, so ask again
+ * with the result of `resolveWithState`.
+ */
 export function stateNeed(spec: JobSpec, job: OpenedJob, skipsSeen: boolean): StateNeed | null {
   const tables = tablesOf(spec, skipsSeen).length;
   if (tables === spec.sources.length || spec.sources.some(({ follow }) => follow)) return null;
   const all = statefulParts(spec, job);
-  // Each table accounts for one join (1).
-  const hasJoin = all.filter(({ kind }) => kind === 'join').length > tables;
+  // In a query over bounded input, each table accounts for one join (1).
+  const lookups = spec.queries === undefined || keepsState(spec) ? 0 : tables;
+  const hasJoin = all.filter(({ kind }) => kind === 'join').length > lookups;
   const stateful = all.filter(({ kind }) => kind !== 'join' || hasJoin);
   if (stateful.length === 0) return null;
   const appendsTotals =
@@ -66,7 +81,7 @@ function statefulParts(spec: JobSpec, { written, streams }: OpenedJob): Stateful
     .filter(({ type }, i) => type === 'aggregate' && streams[i] === null)
     .map(({ name }): Stateful => ({ step: name, kind: 'total' }));
   const steps = streams
-    .flatMap((stream) => stream?.steps ?? [])
+    .flatMap((stream) => stream?.steps.filter((step) => !isLookupJoin(stream, step)) ?? [])
     .filter(({ kind }) => STATEFUL_STEPS.includes(kind))
     .map(({ name, kind, total }): Stateful => {
       return { step: name, kind: kind === 'join' ? kind : total ? 'total' : 'other' };
@@ -75,9 +90,21 @@ function statefulParts(spec: JobSpec, { written, streams }: OpenedJob): Stateful
     if (plan === null) return mayChange ? [{ step, kind: 'other' }] : [];
     return plan.operators
       .filter(({ name, state }) => state !== 'none' && name !== 'limit')
+      .filter(({ name, rule }) => name !== 'lookup join' && rule !== VERSIONED_TABLE)
       .map(({ name }) => ({ step, kind: kindOfOperator(name) }));
   });
   return [...stages, ...steps, ...operators];
+}
+
+/** The last input of a Python join is its other side. */
+function isLookupJoin(
+  { steps, sources }: InspectedStream,
+  step: InspectedStream['steps'][number],
+): boolean {
+  const isTable = (name: string): boolean =>
+    steps.find((each) => each.name === name)?.inputs?.every(isTable) ??
+    sources.some((source) => source.name === name && source.lookup !== undefined);
+  return step.kind === 'join' && isTable(step.inputs?.at(-1) ?? '');
 }
 
 function kindOfOperator(name: string): Stateful['kind'] {
