@@ -162,7 +162,7 @@ def header_notes(source: str, dialect: Dialect, header: Sequence[str] | None, na
         yield (f"no header: the first row ({line}) looks like the rows below it, so the columns are named "
                f"{', '.join(names)[:SHOWN]}; csv(header=True) or csv(header=[...]) overrides this")
     elif not is_certain(dialect, header, names, rest):
-        value = record_value_in(header, rest)
+        value = None if dialect.headers else record_value_in(header, rest)  # a later file has known names
         if value is not None:
             raise Unreadable(f'cannot determine whether the first row of {source} is a header, because {value[:SHOWN]!r} '
                              'could be data; say so with csv(header=True), or read it as a record with csv(header=False)')

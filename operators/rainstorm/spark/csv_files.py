@@ -49,7 +49,10 @@ class CsvReader(TableReader):
     def settle(self, text: str, final: bool) -> str:
         first = self._first
         if first is None:
+            self.dialect.headers.clear()
             return super().settle(text, final)
+        self.dialect.headers.clear()  # a task gets its files in any order, so each is compared with the first
+        self.dialect.headers[first.names] = 'the first file'
         is_delimiter_known = self.dialect.delimiter or self.dialect.is_rewritten or told_delimiter(text)
         if not is_delimiter_known:
             self.given_delimiter = _delimiter(text, first)
