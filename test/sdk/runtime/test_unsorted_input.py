@@ -191,6 +191,12 @@ class FollowedInput(unittest.TestCase):
             job.end()
             self.assertEqual((len(job.results), job.failed_times()), (3 - len(failed), failed), query)
 
+    def test_a_change_that_a_closed_window_has_missed_is_reported_by_a_dead_letter(self):
+        job = Job(sql(WINDOWS.format(TIMED)).replace("emit='rows'", "keys={'t': 'id'}"), False)
+        for number, time in enumerate((10, 70, 20)):
+            job.send(None, {'id': number, 'ts': text_of(time)})
+        self.assertEqual(([letter['value'] for letter in job.failed], job.late), (['a change of t'], {}))
+
     def test_late_and_on_late_take_the_records_instead(self):
         for steps, results in ("timed('ts').late()", 4), (COUNT.replace('every', "time='ts', on_late=len, every"), 3):
             job = Job(python(steps))
