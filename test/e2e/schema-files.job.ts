@@ -53,7 +53,7 @@ const QUERIES = [
   "FROM 'quoted.csv' WHERE id > 1",
   "FROM 'unicode.txt'",
   "FROM 'headless.csv.gz'",
-  "SELECT size > 3 AS is_large, tags FROM 'lists.csv'",
+  "SELECT size::DOUBLE > 3 AS is_large, tags FROM 'lists.csv'",
   "FROM csv('export.csv', decimal := ',', dateformat := '%d/%m/%y', quote := '''', comment := '#')",
   "SELECT *, n.user.age + 1 AS older FROM 'nested.data' n",
   "FROM 'array.json'",

@@ -15,7 +15,7 @@ SOURCE_SETTINGS = ('types', 'splits', 'committed')
 # What the generator need not use, and why.
 EXEMPT = {
     **{f'{source}({option})': READ for source in ('lines', 'jsonl', 'csv') for option in ('encoding', 'skip')},
-    'csv(footer)': READ,
+    **{f'csv({option})': READ for option in ('footer', 'null_padding')},
     **{f'source({option})': 'is a setting of the connector that calls the function' for option in SOURCE_SETTINGS},
     **{f'csv({option})': READ for option in ('delimiter', 'header', 'decimal')},
     **{f'{source}({option})': READ for source in ('jsonl', 'csv') for option in ('columns', 'typed')},
