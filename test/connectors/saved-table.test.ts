@@ -1,5 +1,5 @@
 /** A followed file is replaced, while its reader runs or between two attempts. */
-import { copyFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { FollowedLog } from '../../src/connectors/files/followed-log.ts';
@@ -144,6 +144,18 @@ test('a log whose file is gone when it resumes fails the job, unless that skips 
     const change = { save: movedAway, text: OTHER, resumes: true, read };
     t.is(await outcome(t, LOG, change), 'SOURCE_LOG_GONE');
     t.is(await outcome(t, LOG, { ...change, skipsGaps: true }), OTHER);
+  }
+});
+
+test('a rotated copy is found although its time was rounded down', async (t) => {
+  for (const unit of [1, 1000]) {
+    const save: Save = (path, text) => {
+      const seconds = (Math.floor(statSync(path).mtimeMs / unit) * unit) / 1000;
+      copyFileSync(path, `${path}.1`);
+      utimesSync(`${path}.1`, seconds, seconds);
+      byRename(path, text);
+    };
+    t.is(await outcome(t, LOG, { save, text: OTHER, resumes: true, read: 1 }), '2,20\n');
   }
 });
 

@@ -120,7 +120,7 @@ export class LogSearch {
   async findRotated(place: GenerationPlace, files: LogFiles): Promise<FoundFile | null> {
     const { inode, modifiedMs } = place.identity;
     for (const at of files.rotated) {
-      const isCandidate = place.offset > 0 && at.modifiedMs >= modifiedMs;
+      const isCandidate = place.offset > 0 && isNotOlder(at, modifiedMs);
       if (at.inode !== inode && !isCandidate) continue;
       const found = await this.#openAt(place, at, files);
       if (found !== null) return found;
@@ -201,4 +201,10 @@ export class LogSearch {
       throw error instanceof ContentReplaced ? new RotatedMeanwhile() : error;
     }
   }
+}
+
+/** A tool that gives a copy the time of its original may round that down, to milliseconds or to seconds. */
+function isNotOlder(file: LogFile, modifiedMs: number): boolean {
+  const isRoundedToSeconds = file.modifiedMs === Math.floor(modifiedMs / 1000) * 1000;
+  return file.modifiedMs > modifiedMs - 1 || isRoundedToSeconds;
 }
