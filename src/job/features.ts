@@ -63,7 +63,7 @@ const CLUSTER_FEATURES = [
 export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];
 
 /** The version of the Python package that is embedded in this release. */
-export const PYTHON_API = 7;
+export const PYTHON_API = 8;
 
 /**
  * The version of DuckDB that releases up to 1.0.0 demand of a job and its nodes (F4). Later releases run the plans of

@@ -151,7 +151,7 @@ export interface JobSpec {
   /** Late or failed records make the job fail when it ends. */
   readonly strict?: boolean | undefined;
   /** The version of the Python package that its streams need, set on submission; absent: any. */
-  readonly pythonApi?: 2 | 3 | 4 | 5 | 6 | 7 | undefined;
+  readonly pythonApi?: 2 | 3 | 4 | 5 | 6 | 7 | 8 | undefined;
   /** The version of DuckDB that its queries need, set on submission. */
   readonly sqlVersion?: string | undefined;
   /** The format of the job's logs and channels, set on submission; absent: format 3 or earlier. */

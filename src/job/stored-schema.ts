@@ -168,7 +168,7 @@ const storedJob = z.strictObject({
   editedGraph: editedGraphSchema.optional(),
   replaces: z.string().optional(),
   tableGeneration: z.int().min(1).optional(),
-  pythonApi: z.literal([2, 3, 4, 5, 6, 7]).optional(),
+  pythonApi: z.literal([2, 3, 4, 5, 6, 7, 8]).optional(),
   sqlVersion: z.string().optional(),
   dataFormat: z.literal(4).optional(),
   stateGeneration: z.int().min(0).optional(),

@@ -47,7 +47,7 @@ test('a new Python stream needs this release, and a stored one does not', (t) =>
   const stream = stored({ stage: { protocol: 'batch' } });
   t.deepEqual(missing(stream), []);
   t.deepEqual(missing(withPythonApi(stream)), ['pythonApi']);
-  t.true(usedFeatures(withPythonApi(stream)).includes('pythonApi=7'));
+  t.true(usedFeatures(withPythonApi(stream)).includes('pythonApi=8'));
   t.deepEqual(missing(withPythonApi(stored())), []);
 });
 

@@ -195,5 +195,5 @@ test('a Python stream is stored with the version of its package', async (t) => {
   await storePackage(service, id, local, () => undefined);
   await service.submit({ spec, id, manifest: local.manifest, ...once });
   t.is((await end(service, id)).state, 'finished');
-  t.is((await service.spec(id)).pythonApi, 7);
+  t.is((await service.spec(id)).pythonApi, 8);
 });
