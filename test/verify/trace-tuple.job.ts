@@ -42,7 +42,7 @@ sink: { file: out.txt }
 `,
   );
   const { code, stderr } = await command(cwd, ['run', 'job.yaml', '--quiet']);
-  t.is(code, 4, stderr);
+  t.is(code, clean === CLEAN ? 4 : 0, stderr);
   return async (tuple: string): Promise<string[]> => {
     const ended = await command(cwd, ['trace', 'sensors', tuple, '--json']);
     if (ended.code !== 0) return [oneLine(ended.stderr)];
