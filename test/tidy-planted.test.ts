@@ -6,6 +6,7 @@ import { checkFaultCodes, checkFaultSentences, checkRemedies } from './helpers/t
 import { checkCycles, checkInnerLayers, checkLayers } from './helpers/tidy/layers.ts';
 import { checkOldFormats } from './helpers/tidy/old-formats.ts';
 import { checkProducts } from './helpers/tidy/products.ts';
+import { checkPythonWarnings } from './helpers/tidy/python-warnings.ts';
 import { checkSeeds } from './helpers/tidy/seeds.ts';
 import {
   checkFileLength,
@@ -70,6 +71,30 @@ test('an import of a higher layer, or past an index.ts, is noticed', (t) => {
     /worker may not import leader/,
     /src\/extra is not in the list/,
     /cli\/f\.ts:2: imports test\/t\.ts, which is not in src/,
+  );
+});
+
+test('a Python warning without a row is noticed, and so is a row without a use', (t) => {
+  const lines = [
+    "warn('a', warning('SLOW', step=name))",
+    "warn('b', wrong_result('rows are lost'))",
+    "warn('c', warning('ABSENT'))",
+    "note('d', 'advice')",
+    "warn('e', 'it is slow')",
+    "plan.warnings.append(f'{name} is slow')",
+    "say(f'warning: {name} is slow')",
+  ];
+  const files = [sourceOf('operators/rainstorm/a.py', lines.join('\n'))];
+  problemsOf(
+    t,
+    checkPythonWarnings(files, { SLOW: {}, UNUSED: {} }, { 'b.py': ['rows repeat'] }),
+    /a\.py:5: this warning does not come from the table/,
+    /a\.py:6: this warning/,
+    /a\.py:7: this warning/,
+    /a\.py:3: ABSENT has no row/,
+    /nothing warns of UNUSED/,
+    /a\.py warns of a wrong result/,
+    /b\.py warns of fewer wrong results/,
   );
 });
 

@@ -6,12 +6,14 @@
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { faultTable } from '../src/core/index.ts';
+import { pythonWarnings } from '../src/core/warning-table-python.ts';
 import { checkCalls, checkEscapes } from './helpers/tidy/calls.ts';
 import { checkLinks } from './helpers/tidy/docs.ts';
 import { checkFaultCodes, checkFaultSentences, checkRemedies } from './helpers/tidy/faults.ts';
 import { checkCycles, checkInnerLayers, checkLayers } from './helpers/tidy/layers.ts';
 import { checkOldFormats, namingOldFormats } from './helpers/tidy/old-formats.ts';
 import { checkProducts, namingProducts } from './helpers/tidy/products.ts';
+import { checkPythonWarnings, wrongResultsInPython } from './helpers/tidy/python-warnings.ts';
 import { checkSeeds } from './helpers/tidy/seeds.ts';
 import {
   checkFileLength,
@@ -80,6 +82,8 @@ test('a remedy follows a separator, so that it is printed as a hint', (t) =>
     t,
     checkRemedies(sources.filter(({ path }) => /^(src|operators)\/.*\.(ts|py)$/.test(path))),
   ));
+test('every warning of the Python package has a row, and every such row is used', (t) =>
+  gate(t, checkPythonWarnings(sources, pythonWarnings, wrongResultsInPython)));
 test('every folder of src begins with an essay and an example in its index.ts', (t) =>
   gate(t, checkIndexes(src)));
 test('test titles are unique', (t) => gate(t, checkTitles(tests)));

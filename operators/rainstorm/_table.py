@@ -223,7 +223,7 @@ class TableReader:
 
     def handle_spaces(self, rows: Rows, text: str, converted: Sequence[int]) -> None:
         """Drops, marks or reports the spaces before unquoted fields. The `converted` columns have decimal commas."""
-        from .formats.leading_spaces import SpacedField, spaced_fields, warn_of_space
+        from .formats.leading_spaces import SpacedField, note_space, spaced_fields
 
         for row, place in spaced_fields(rows, text, self.delimiter[0]):
             if place in converted:  # a space would prevent the conversion
@@ -231,7 +231,7 @@ class TableReader:
             elif self.dialect.is_only_queried:
                 row[place] = SpacedField(row[place])
             elif self.dialect.delimiter is None and place < len(self.names):
-                warn_of_space(self.names[place])
+                note_space(self.names[place])
 
     def regular_piece(self, text: str) -> Piece | None:
         """Rows that need no attention are split as they are read, which takes half the time."""

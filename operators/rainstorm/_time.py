@@ -11,7 +11,7 @@ from functools import lru_cache
 from .formats.timestamps import DAY, EPOCH, EPOCH_DAY, MICROSECOND, SECOND, NoYearError, TimeFormat, has_offset, of_datetime
 from .formats.timestamps import parse_compact, parse_number, parse_text, zone_named
 from .formats.time_parts import TimeParts
-from ._warnings import warn
+from ._warnings import note
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -108,7 +108,7 @@ class TimeReader:
         return (f'{self.name} cannot tell what the time {first / SECOND:.15g} means. If it is {remedy}. If it is '
                 f"seconds since 1970, which gives {iso(first)}, set time_format='{UNIX_SECONDS}'")
 
-    def warn_of_offset(self, value: Any) -> None:
+    def note_offset(self, value: Any) -> None:
         self.unchecked -= 1
         if isinstance(value, str) and parse_number(value) is None:
             found = OFFSET.search(value.strip())
@@ -118,7 +118,7 @@ class TimeReader:
         else:
             return
         for step in () if is_utc else self.daily:
-            warn(f'days of {step}', f'{step}: the time {value!s} has an offset, but days begin at midnight UTC; '
+            note(f'days of {step}', f'{step}: the time {value!s} has an offset, but days begin at midnight UTC; '
                  "for local days, add a zone such as zone='Europe/Berlin'")
 
     def checked(self, time_format: str) -> TimeFormat:
@@ -150,7 +150,7 @@ class TimeReader:
         if not self.earliest <= at <= self.latest:
             raise out_of_range(value)
         if self.unchecked:
-            self.warn_of_offset(value)
+            self.note_offset(value)
         return at
 
     def read_any(self, value: Any) -> int:

@@ -175,9 +175,11 @@ export class Following {
     const all = await readWarnings(this.#options.service, job);
     const { shown } = this.#warnings;
     this.#warnings = { count, shown: all.length };
-    return all.slice(shown).map(({ message }, index) => {
+    return all.slice(shown).flatMap(({ message, isNote }, index) => {
+      if (isNote && this.#options.io.isSilent) return [];
       const isEarlier = shown + index < (this.#options.earlierWarnings ?? 0);
-      return `warning: ${visibleLines(message)}${isEarlier ? ' (from an earlier run)' : ''}`;
+      const text = `${visibleLines(message)}${isEarlier ? ' (from an earlier run)' : ''}`;
+      return isNote ? text : `warning: ${text}`;
     });
   }
 

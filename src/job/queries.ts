@@ -52,6 +52,8 @@ const queryPlan = z.strictObject({
     .array(z.strictObject({ name: z.string(), rule: z.string(), key: texts, state: z.string() }))
     .readonly(),
   warnings: texts,
+  /** Only a newly compiled plan has these, and they are not stored. */
+  notes: texts.optional(),
 });
 
 /** A source that gives a query its values in the types of their columns. */

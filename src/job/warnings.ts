@@ -12,6 +12,8 @@ import { jsonLines } from './dead-letter.ts';
 export interface JobWarning {
   readonly topic: string;
   readonly message: string;
+  /** It is advice, or says what the job has done, so it is printed as it is. */
+  readonly isNote?: true;
 }
 
 export function warningsFileName(job: string): string {

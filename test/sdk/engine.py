@@ -62,8 +62,8 @@ class Process:
             for name in ('late', 'counters'):
                 for key, number in part.get(name, {}).items():
                     head.setdefault(name, {})[key] = head.get(name, {}).get(key, 0) + number
-            if 'warnings' in part:
-                head['warnings'] = {**head.get('warnings', {}), **part['warnings']}
+            for name in {'warnings', 'notes'} & part.keys():
+                head[name] = {**head.get(name, {}), **part[name]}
             if 'unmatched' in part:
                 head['unmatched'] = True
             for name in {'marks', 'texts'} & part.keys():

@@ -180,11 +180,12 @@ def outcome(scenario):
     except (UnsupportedError, GraphError) as error:
         return {'error': str(error).partition('\n')[0]}
     plan = task.binding.plan
+    notes = (task.stored['sql']['plan'] or {}).get('notes', ())
     found = {
         'types': plan.inputs[0].columns,
         'rows': task.results,
         'rejected': task.failed,
-        'warnings': sorted({*plan.warnings, *log.getvalue().splitlines()}),
+        'warnings': sorted({*plan.warnings, *notes, *log.getvalue().splitlines()}),
         'rebuilds': [request['columns'] for request in task.wider],
     }
     return json.loads(json.dumps({name: value for name, value in found.items() if value}))

@@ -3,9 +3,9 @@
 1. Two runs are of the same cell if they have the same cell id, which JupyterLab, Jupyter Notebook and VS Code send.
    Without ids, they are if they have the same code.
 2. Without ids, a step also replaces an earlier run's step of the same name, and says so. Lambdas are named by their
-   code. A step that matches nothing is appended, with a warning if it may be an edited one.
+   code. A step that matches nothing is appended, with a note if it may be an edited one.
 3. Whatever read a replaced step reads the new one. A reader that no longer fits is refused by `check`.
-4. A step keeps its function if another cell defines that again, so `check` warns.
+4. A step keeps its function if another cell defines that again, so `check` says so.
 """
 
 from __future__ import annotations
@@ -109,7 +109,7 @@ def place(head: Head, run: CellRun, given: object, make: Callable[[Node], Node])
     for step in (head, *steps):  # an earlier run may have forgotten its function
         step.node.undecorated[:] = [one for one in step.node.undecorated if one.label != new.node.kind or own]
     if not old and before is head.node:
-        _warn_of_twin(new, namesakes, steps)
+        _note_twin(new, namesakes, steps)
         steps.append(new)
         return new.node, False
     _check_no_cycle(new, old[0].node if old else None)
@@ -146,7 +146,7 @@ def check(nodes: Iterable[Node]) -> None:
     for node in nodes:
         for step in steps:
             if step.node is node and _is_redefined(step.given, steps):
-                say(f'warning: {node.label} uses an earlier definition of {step.name}(); add the step again')
+                say(f'{node.label} uses an earlier definition of {step.name}(); add the step again')
         timed = [one.is_timed for one in node.inputs]
         if node not in _removed and (any(map(is_replaced, node.inputs)) or _timed_inputs.get(node, timed) != timed):
             raise node.error(f"the stream's event time has changed since {node.label} was added; run its cell again")
@@ -175,13 +175,13 @@ def _name_of(given: object) -> object:
     return found.code.co_code, found.code.co_consts, found.code.co_names
 
 
-def _warn_of_twin(new: CellStep, namesakes: list[CellStep], steps: list[CellStep]) -> None:
+def _note_twin(new: CellStep, namesakes: list[CellStep], steps: list[CellStep]) -> None:
     """(2)."""
     unnamed = [step for step in (new, *steps) if not isinstance(step.name, str) and step.node.kind == new.node.kind]
     may_be_edit = new.run.cell_id is None and new in unnamed and any(step.run is not new.run for step in unnamed)
     if namesakes or may_be_edit:
         say(
-            f'warning: this {new.node.kind}() is added after the {new.node.kind}() of another cell; '
+            f'this {new.node.kind}() is added after the {new.node.kind}() of another cell; '
             'if it was meant to replace it, run the cell that creates the stream again'
         )
 

@@ -12,6 +12,7 @@ import sys
 from .._bytecode import kept_bytecode
 from .._dataclass import replace
 from .._traits import scheme_of, traits_of
+from .._warnings import WarningText, wrong_result
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput
 from ..graph.query_files import QueryFile
@@ -294,16 +295,16 @@ def _table_name(given: str, references: Sequence[Reference]) -> str:
 
 def _types_option(
     types: Mapping[str, str | Mapping[str, str]],
-) -> tuple[dict[str, dict[str, str]], dict[str, str], list[str]]:
+) -> tuple[dict[str, dict[str, str]], dict[str, str], list[WarningText]]:
     """The types for single tables, those for all tables, and the warnings about them."""
-    warnings: list[str] = []
+    warnings: list[WarningText] = []
     with about_option(OPTIONS['types']):
         own_types = {table: _parsed(given, warnings) for table, given in types.items() if not isinstance(given, str)}
         shared_types = _parsed({column: given for column, given in types.items() if isinstance(given, str)}, warnings)
     return own_types, shared_types, warnings
 
 
-def _parsed(types: Mapping[str, str], warnings: list[str]) -> dict[str, str]:
+def _parsed(types: Mapping[str, str], warnings: list[WarningText]) -> dict[str, str]:
     """Adds to `warnings` for each type that a schema file would refuse. Released programs may declare those."""
     if not types:
         return {}
@@ -314,7 +315,7 @@ def _parsed(types: Mapping[str, str], warnings: list[str]) -> dict[str, str]:
     for column, text in types.items():
         kinds[column], problem = parse_sql_type(text)
         if problem:
-            warnings.append(f'{column} is read as {sql_type(kinds[column])}, because {problem}')
+            warnings.append(wrong_result(f'{column} is read as {sql_type(kinds[column])}, because {problem}'))
     return kinds
 
 

@@ -45,7 +45,7 @@ def _report() -> None:
     if subject is None or None in _pending or is_test or hasattr(sys, 'last_value') or hasattr(sys, 'ps1'):
         return
     if isinstance(subject, str):
-        print(f'warning: {subject}', file=sys.stderr)
+        print(subject, file=sys.stderr)
     elif _has_returned(subject):
         print('nothing was written, because the program never called run(); add rainstorm.run()', file=sys.stderr)
         sys.stdout.flush()

@@ -9,7 +9,7 @@ from __future__ import annotations
 from itertools import chain, compress
 
 from .._rows import Row
-from .._warnings import warn
+from .._warnings import note
 from . import cells
 from .numerals import Numeral
 
@@ -64,11 +64,11 @@ class Schema:
 
     def add_code(self, name: str, reason: str = 'has codes such as 01234 or +15550100') -> None:
         self.codes.add(name)
-        self._warn(name, f'{reason}, so it is read as text from here on')
+        self._note(name, f'{reason}, so it is read as text from here on')
 
-    def _warn(self, name: str, problem: str) -> None:
+    def _note(self, name: str, problem: str) -> None:
         remedy = '' if name in self.types else f'; declare its type, as in types={{{name!r}: str}}'
-        warn(f'column {name} of {self.step}', f'{self.step}: the column {name!r} {problem}{remedy}')
+        note(f'column {name} of {self.step}', f'{self.step}: the column {name!r} {problem}{remedy}')
 
     def table_of(self, records: Sequence[Any]) -> Table:
         table, kinds = Table(len(records)), set(map(type, records))
@@ -156,7 +156,7 @@ class Schema:
                 yield from chain(floats, (index + 1 for index in floats))
         if self._is_uniform(values, kinds):
             return
-        self._warn(name, 'has values of several types, which go into separate frames')
+        self._note(name, 'has values of several types, which go into separate frames')
         start = 0
         while start < len(values):
             is_uniform = self._is_uniform(values[start : start + 1], kinds_of(values[start : start + 1]))

@@ -4,7 +4,7 @@ Of `1.234` and `2.500,50`, `float()` misreads the first and raises on the second
 second as one bad record would leave a wrong total that looks plausible. The decision rests on the
 exception and on the data; the user's code is never inspected.
 
-Commas that separate thousands (`1,200.50`) make no other value wrong, so they get a warning.
+Commas that separate thousands (`1,200.50`) make no other value wrong, so they get a note.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from itertools import groupby
 
 from .._encoding import Unreadable
 from .._rows import Row
-from .._warnings import warn
+from .._warnings import note
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -78,9 +78,9 @@ class DecimalCheck:
                 self.judge(column, value, is_earlier=False)
             if self.checks_runs and column not in self.declared and column not in self.searched:
                 self.check_runs(column)
-        self.warn_of_thousands(error, record)
+        self.note_thousands(error, record)
 
-    def warn_of_thousands(self, error: Exception, record: object) -> None:
+    def note_thousands(self, error: Exception, record: object) -> None:
         """Names the remedy if a number with thousands separators raised `error`."""
         message = str(error) if isinstance(error, ValueError) else ''
         if not message.startswith((FLOAT_ERROR, INT_ERROR)) and not is_decimal_error(error):
@@ -92,7 +92,7 @@ class DecimalCheck:
         grouped = {column: fields.pop(column) for column in list(fields) if re.fullmatch(THOUSANDS, fields[column])}
         for column, text in grouped.items():
             if text == failed if message else not self.has_other_cause(fields):
-                warn(f'thousands in {column}',
+                note(f'thousands in {column}',
                      f'cannot convert {text!r} in column {column!r} to a number, so records with such values are '
                      "missing from the results; if the commas separate thousands, remove them with .replace(',', '')")
 

@@ -1,12 +1,12 @@
 """Finds the unquoted fields that begin with a space, in a CSV file whose first rows quote every field.
 
-Those rows do not show whether the space in `7, 2026-03-02, Oslo` is data. Text keeps it, with a warning. A query drops
+Those rows do not show whether the space in `7, 2026-03-02, Oslo` is data. Text keeps it, with a note. A query drops
 it in all other columns (`runtime/query/spaced_fields.py`).
 """
 
 from __future__ import annotations
 
-from .._warnings import warn
+from .._warnings import note
 from .csv_text import lines_of, reader_of
 
 TYPE_CHECKING = False
@@ -39,8 +39,8 @@ def _may_have_spaced_field(text: str, delimiter: str) -> bool:
     return has_stray_quote or any(start in outside_quotes for start in starts)
 
 
-def warn_of_space(column: str) -> None:
-    warn(
+def note_space(column: str) -> None:
+    note(
         f'leading space in {column}',
         f'an unquoted value of {column} begins with a space, which is kept; to drop such spaces, declare the '
         "delimiter with a space after it, as in ', ', and to keep them, declare it alone",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from .._bytecode import kept_bytecode
-from .._warnings import warn
+from .._warnings import warn, warning
 from .alignment import DAY, Alignment
 from .keys import Key
 from .nodes import Node, label_of
@@ -151,14 +151,12 @@ class Aggregate(Node):
         if self.ttl and self.has_windows:
             raise ValueError(f'{label}: ttl= cannot be combined with windows, which expire by themselves')
         count = -(-self.last // self.every) if self.every else 1  # rounded up
-        cause = f'{label}: last={last!r} with every={every!r} puts each record into {count:,} windows'
         if count > MAX_WINDOWS:
+            cause = f'{label}: last={last!r} with every={every!r} puts each record into {count:,} windows'
             raise ValueError(f'{cause}, and the limit is {MAX_WINDOWS:,}; use a longer every= or a shorter last=')
         if count > MANY_WINDOWS:
-            warn(
-                f'many windows in {label}',
-                f'{cause}, which is slow and needs a lot of memory; consider a longer every= or a shorter last=',
-            )
+            message = warning('MANY_WINDOWS', step=label, last=repr(last), every=repr(every), count=f'{count:,}')
+            warn(f'many windows in {label}', message)
 
     def _own_clock(self, clock: Timed, late: Duration | None) -> Timed:
         # Running results do not wait, except for sessions of built-in aggregations, which have no `merge`.

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from .._warnings import warn
+from .._warnings import warn, wrong_result
 from ..formats.missing import present
 from ..formats.numerals import NumericText
 from ..formats.spelling import PLAIN_NUMBER, as_instant, shortest_text
@@ -94,8 +94,10 @@ class Grouping:
             return key if text is None else text
         warn(
             f'old keys of {self._step}',
-            f'{self._step}: an earlier release started this job with several tasks, so keys such as {key!r} still '
-            'match only keys of their own type; if the other stream has another type, run the job with --restart',
+            wrong_result(
+                f'{self._step}: an earlier release started this job with several tasks, so keys such as {key!r} still '
+                'match only keys of their own type; if the other stream has another type, run the job with --restart'
+            ),
         )
         return key
 

@@ -16,9 +16,12 @@ from .query_files import Mention
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from typing import TypeVar
 
     from .query import Query
     from .query_files import QueryFile
+
+    Message = TypeVar('Message', bound=str)
 
 
 @contextmanager
@@ -95,7 +98,7 @@ def place_of(error: SqlError, text: str) -> Place:
     return find_place(error, text)
 
 
-def located_warning(node: Query, warning: str) -> str:
+def located_message(node: Query, message: Message) -> Message:
     """Rewrites each `at line 3, column 5`, which refers to the node's text, as a position in the user's file."""
 
     def as_written(found: re.Match[str]) -> str:
@@ -104,7 +107,7 @@ def located_warning(node: Query, warning: str) -> str:
         place, file = node.as_written(Place(node.text, index))
         return file.position_of(place) if file else str(place)
 
-    return re.sub(r'(?<= at )line (\d+), column (\d+)', as_written, warning)
+    return type(message)(re.sub(r'(?<= at )line (\d+), column (\d+)', as_written, message))
 
 
 def _set_place(error: SqlError, place: Place, file: QueryFile | None) -> None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from time import monotonic
 
 from .._report import counters
-from .._warnings import take_warnings
+from .._warnings import take_messages
 from ..runtime.context import Rollback
 from ..variables.watch import CHEAP_CHECK_REFERENCES
 from .state_cost import StateCost
@@ -155,7 +155,7 @@ class Answering(StateFrames):
             'counters': dict(counters),
             'texts': context.texts,
             'unmatched': context.is_unmatched or not all(query.is_matched for query in self.built.queries),
-            'warnings': take_warnings(),
+            **take_messages(),
             'satisfied': self.runner.satisfied(),
             'queries': {query.name: query.state.view.figures() for query in self.built.queries if query.state.has_view},
             'samples': self._sampler and self._sampler.take(),

@@ -301,7 +301,7 @@ def _compile(node: Query, schemas: list[Schema], tables: list[NewTable], later: 
     for new in tables:
         plan.warnings += quoted_null_warnings(new, plan)
         if new.table.listed_columns and new.facts:
-            plan.warnings += check_columns(new.table, new.facts, plan.used[new.table.name])
+            plan.notes += check_columns(new.table, new.facts, plan.used[new.table.name])
     return plan
 
 

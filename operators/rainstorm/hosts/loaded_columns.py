@@ -6,6 +6,7 @@ every field writes `""` for both. In such a file it is null, except for a column
 
 from __future__ import annotations
 
+from .._warnings import WarningText, wrong_result
 from ..formats.empty_strings import quotes_every_field
 from ..graph.nodes import Source
 from ..graph.query import ROWS
@@ -82,11 +83,12 @@ def _sampled_texts(facts: Mapping[str, Any], samples: bytes) -> list[tuple[str, 
     return texts
 
 
-def quoted_null_warnings(new: NewTable, plan: Plan) -> list[str]:
+def quoted_null_warnings(new: NewTable, plan: Plan) -> list[WarningText]:
     has_text = any('string' in spec.columns.values() for spec in plan.inputs if spec.name == new.table.name)
     if new.table.quotes_all or not (new.has_quoted_empties and has_text):
         return []
-    return [
+    problem = (
         f'{new.table.name} quotes every field, so "" is loaded as null unless the column forbids nulls; choose with '
         'csv(..., allow_quoted_nulls := true) for nulls, or allow_quoted_nulls := false for empty strings'
-    ]
+    )
+    return [wrong_result(problem)]

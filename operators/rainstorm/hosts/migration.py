@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from .._steps import undecorated
 from .._unfinished import finished
-from .._warnings import warn
+from .._warnings import warn, wrong_result
 from ..runtime.operator import StatefulOperator
 from ..runtime.pending import PENDING
 from ..state.store import IncompatibleJobError, IncompatibleStateError
@@ -155,8 +155,10 @@ class Migration:
         join.state.signature = join.state.signature.replace(present, grouping, 1)
         warn(
             f'inner join {name}',
-            f'{name} was stored as an inner join and continues as one, although its function has a default; '
-            'to emit unmatched records, run the job from the start with --restart',
+            wrong_result(
+                f'{name} was stored as an inner join and continues as one, although its function has a default; '
+                'to emit unmatched records, run the job from the start with --restart'
+            ),
         )
         return True
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 
-from .._warnings import warn
+from .._warnings import received_warning, warn
 from ..graph.description import describe_outputs
 from ..graph.keyed import Join
 from ..graph.lookups import reload_obstacle
@@ -40,7 +40,7 @@ _INPUT_CHECKS_API = 6
 def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], None], sink: MakeSink) -> Builder:
     """Raises IncompatibleJobError if the file has been edited so that the job's stages no longer fit it."""
     if uninstalled := os.environ.get('RAINSTORM_UNINSTALLED'):
-        warn('dependencies', uninstalled)
+        warn('dependencies', received_warning(uninstalled))
     if 'dataFormat' in head:  # earlier releases could not load such pickles
         graph.keep_markers()
     wanted = head['part']

@@ -10,7 +10,7 @@ import os
 
 from .._encoding import Unreadable
 from .._report import say
-from .._warnings import warn
+from .._warnings import note
 from ..formats.csv_rows import all_columns, csv_line, row_values, runs_as_formula
 from ..formats.result_fields import ABSENT, fields_of
 from ..graph.aggregate import Aggregate
@@ -124,7 +124,7 @@ class OutputFile:
             unseen = [place for place in unseen if values[place] is ABSENT]
             yield self._row(values)
         for name in (self.columns[place] for place in unseen or ()):
-            warn(f'column {name}', f'the column {name!r} of {self.path} is empty, because no result has that field')
+            note(f'column {name}', f'the column {name!r} of {self.path} is empty, because no result has that field')
 
     def _all_rows(self, inputs: Sequence[tuple[Source, str]], declared: Sequence[str]) -> Iterator[bytes]:
         known = declared or _known_columns(self._sink, inputs)

@@ -26,7 +26,7 @@ from time import monotonic, thread_time
 from .._batch import PIECE_BYTES
 from .._errors import UnsupportedError
 from .._pickled import dumps, loads
-from .._warnings import warn
+from .._warnings import warn, warning
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -135,7 +135,7 @@ class Replica:
         backlog, self._backlog = self._backlog, None
         self.has_started = self.connection.read() is not None
         if not self.has_started:
-            warn('replica', 'a further process of the job has failed to start, so the job runs slower; see its log')
+            warn('replica', warning('FURTHER_PROCESS_FAILED'))
         for head, data in backlog:
             self.send(head, data)
 

@@ -56,7 +56,7 @@ def check_format(table: TableInput, facts: Facts, samples: bytes) -> None:
 
 
 def check_columns(table: TableInput, facts: Facts, read: Sequence[str]) -> list[str]:
-    """Warnings about the columns that only one of them has. `read` are those that the query needs.
+    """Notes on the columns that only one of them has. `read` are those that the query needs.
 
     Raises:
         SqlError: A single file or table lacks such a column. In a folder, other files may have it.

@@ -16,7 +16,7 @@ from .._encoding import Unreadable
 from .._failed_records import EXIT_CODE, FailedRecordsError, check_failures
 from .._report import Report, name_of_stdin, say, silent_steps
 from .._system import is_process_path
-from .._warnings import warn
+from .._warnings import note
 from ..graph.planner import plan
 from ..graph.short_input import is_short
 from ..runtime.builder import Builder
@@ -275,7 +275,7 @@ def source_paths(
             if is_file and needs_job(given):
                 raise Unreadable(f'cannot read {given} under plain Python; use `rainstorm run`')
             if is_file and source.follow:
-                warn('follow', 'plain Python reads a followed source only to its present end; use `rainstorm run`')
+                note('follow', 'plain Python reads a followed source only to its present end; use `rainstorm run`')
             paths += [(source, path) for path in (files_of(given) if is_file else [given])]
     return paths
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .._warnings import warn
+from .._warnings import warn, warning
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -33,11 +33,7 @@ class StateGuard:
         self._unseen = _unseen_change(steps, watch) if steps else None
         largest = watch.largest()
         if self._state is None and largest is not None and largest.initial.size > LARGE_REFERENCES:
-            warn(
-                'large-variable',
-                f'{largest.name} is large, and checking it for changes slows down every batch; '
-                'if the steps only read it, wrap it in rainstorm.unwatched()',
-            )
+            warn('large-variable', warning('LARGE_VARIABLE', variable=largest.name))
 
     def state(self) -> str | None:
         """The name of the process's own state, or None while it has none."""
@@ -47,10 +43,5 @@ class StateGuard:
             self._watch.check()
             self._state = self._watch.changed[0].name if self._watch.changed else self._unseen
             if self._state is not None:
-                warn(
-                    'undeclared-state',
-                    f'a step changes {self._state}, so RainStorm logs all further input and replays it after a '
-                    'crash; declare the step with stateful=True, keep the state in an aggregate, or wrap a cache in '
-                    'rainstorm.unwatched()',
-                )
+                warn('undeclared-state', warning('UNDECLARED_STATE', state=self._state))
         return self._state

@@ -9,7 +9,7 @@ from .._pieces import Piece
 from .._report import about_field
 from .._results import text_of, value_of
 from .._rows import row_of
-from .._warnings import warn
+from .._warnings import note
 from ..graph.planner import plan
 from ..graph.short_input import is_short
 from ..runtime.builder import Builder
@@ -93,7 +93,7 @@ def _listed(source: Source, records: Sequence[Any]) -> list[Any]:
     if form.dialect is not None or form.typed or form.columns is not None:
         return list(records[0])
     if records[0] and all(isinstance(item, str) for item in records[0]):
-        warn('list in test', 'test() takes this list as one JSON array; to pass its items as lines, write test(*lines)')
+        note('list in test', 'test() takes this list as one JSON array; to pass its items as lines, write test(*lines)')
     return list(records)
 
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 
-from .._warnings import warn
+from .._warnings import warn, warning
 from .chunk import SCATTERED, TOGETHER
 from .context import UnsupportedError
 from .record_times import TimeEvidence, by_identity
@@ -88,20 +88,19 @@ class Attribution:
             self._small_calls += 1
             if self._small_calls == SMALL_CALLS_UNREPORTED:
                 name = self._operator.name
-                problem = f'{name} is called for each event time separately, which is slow, because its results'
-                warn(f'times of {name}', f'{problem} do not show their times; {self._remedy()}')
+                warn(f'times of {name}', warning('CALL_FOR_EACH_TIME', step=name, keep=self._advice_on_field()))
         return cut
 
     def unrepeatable(self, state: str) -> UnsupportedError:
         return UnsupportedError(
             f'{self._operator.name} returned values whose event times are unknown, and it cannot be called again on '
-            f'fewer records, because changes to {state} cannot be undone; use size=1, {self._remedy()}'
+            f'fewer records, because changes to {state} cannot be undone; use size=1, '
+            f'return the records themselves{self._advice_on_field()}, or call timed() after this step'
         )
 
-    def _remedy(self) -> str:
+    def _advice_on_field(self) -> str:
         field = self._evidence.field
-        keep = f', keep {field} in each result (and every other field if you also drop records)' if field else ''
-        return f'return the records themselves{keep}, or call timed() after this step'
+        return f', keep {field} in each result (and every other field if you also drop records)' if field else ''
 
     def assign(self, chunk: Chunk, call: Call, records: Callable[[], Sequence[Any]]) -> None:
         """Set `call.places`, or raise UnknownTimesError. `records` gives the records as the function has seen them."""

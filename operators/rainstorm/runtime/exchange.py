@@ -19,7 +19,7 @@ from functools import cache
 from itertools import compress, count, groupby, repeat
 
 from .._loop import Loop
-from .._warnings import warn
+from .._warnings import note
 from ..state.nan_keys import canonical
 from ..state.slots import slots_of
 from .chunk import FOREVER, NEVER, SCATTERED, Chunk, picker
@@ -72,7 +72,7 @@ def have_keys(present: Key, keys: Iterable[Any], records: Iterable[Any]) -> list
     same = [(key,) == (now,) for key, now in zip(keys, found)]  # a tuple also finds NaN by identity
     if not all(same):
         step = present.step
-        warn(f'old keys of {step}', f'records that were waiting for {step} under its old key are dropped too')
+        note(f'old keys of {step}', f'records that were waiting for {step} under its old key are dropped too')
     return same
 
 

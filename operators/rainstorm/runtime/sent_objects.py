@@ -1,8 +1,8 @@
 """Notices an object that equals only itself when it is sent to another stage a second time.
 
 Each message has its own copy, so a set in the next stage would count several objects where one task counts one. The
-sender warns, and marks the further copies. The job fails if the receiver hashes one, or compares it with another object
-of its class; reading it does no harm. Python offers no way to notice `is`.
+sender says so, and marks the further copies. The job fails if the receiver hashes one, or compares it with another
+object of its class; reading it does no harm. Python offers no way to notice `is`.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from functools import partial
 from .._errors import UnsupportedError
 from .._markers import identity_tests, markers, may_be_marker
 from .._pickled import Reducers
-from .._warnings import warn
+from .._warnings import note
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ class _MessageReducers(Reducers):
         elif markers.path_of(value) is None:
             name = type(value).__name__
             problem = f'several records share a {name} object, and the next stage gets copies'
-            warn(f'copies of {name}', f'{problem}; if a step compares them, {REMEDY}')
+            note(f'copies of {name}', f'{problem}; if a step compares them, {REMEDY}')
             return further_copy, reduced[:2], *reduced[2:]
         return reduced
 
@@ -100,7 +100,7 @@ def watch_copies() -> None:
         _copies.add(value := _unpickled.pop())
         kind: Any = type(value)
         if kind.__hash__ is object.__hash__:
-            with suppress(TypeError):  # a built-in class cannot be changed, so it gets only the warning
+            with suppress(TypeError):  # a built-in class cannot be changed, so it gets only the note
                 kind.__hash__, kind.__eq__ = _hash_unless_copy, _equal_unless_copy
 
 

@@ -22,7 +22,7 @@ from __future__ import annotations
 from time import time_ns
 
 from .._errors import UnsupportedError
-from .._warnings import warn
+from .._warnings import warn, warning
 from ..formats.timestamps import DAY
 from ..graph.time import AHEAD_MICROSECONDS
 from .chunk import NEVER
@@ -223,10 +223,7 @@ class WrongClocks:
         )
 
     def _report(self, time: int) -> None:
-        found = f'{self._step} has a record with the event time {shown_time(time)}'
-        cause = 'which is far ahead of both the clock and the earlier records'
-        effect = 'such records are kept, but do not move the watermark; if the time is right, raise ahead='
-        warn(f'wrong clock in {self._step}', f'{found}, {cause}; {effect}')
+        warn(f'wrong clock in {self._step}', warning('EVENT_TIME_FAR_AHEAD', step=self._step, time=shown_time(time)))
 
 
 class SplitCheck:

@@ -139,19 +139,13 @@ def _prepare_sinks(graph: Graph, options: Namespace) -> None:
 
 
 def _apply_output_options(sink: Sink, options: Namespace) -> None:
-    """As on the engine, the extension of --to can ask for Parquet, but not for CSV."""
+    """As on the engine, the extension of --to chooses the format, unless --format does."""
     sink.path = options.to
     by_extension = EXTENSIONS.get(os.path.splitext(options.to or '')[1].lower())
     if options.format:
         chosen = options.format
-    elif by_extension == 'parquet':
-        chosen = 'parquet'
-    elif options.columns:
-        chosen = 'csv'
     else:
-        chosen = 'json'
-        if by_extension == 'csv':
-            say(f'warning: {options.to} will contain JSON Lines; pass --format csv to write CSV')
+        chosen = by_extension or ('csv' if options.columns else 'json')
     sink.options = {'format': chosen}
     if options.columns:
         sink.options['columns'] = [name.strip() for name in options.columns.split(',')]

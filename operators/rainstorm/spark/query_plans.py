@@ -11,7 +11,7 @@ third VARCHAR, whichever task ends first.
 from __future__ import annotations
 
 from .._report import say
-from .._warnings import warn
+from .._warnings import note, warn
 from ..graph.graph import reachable
 from ..graph.nodes import Map, Source
 from ..graph.query import OPTIONS, Query
@@ -99,6 +99,9 @@ class QueryPlans:
                 self._job.result_types.update(result_types(graph, query, plan))
                 for message in plan.warnings:
                     warn(message, message)
+        for summary in filter(None, (query['plan'] for query in answer['queries'])):
+            for text in summary.get('notes', ()):
+                note(text, text)
         return plans
 
     def _prepare_files(self, query: Query, plan: Plan | None) -> None:

@@ -16,6 +16,7 @@ from typing import Any
 
 from .._dataclass import asdict, dataclass, field, replace
 from .._sha256 import sha256
+from .._warnings import WarningText
 from ..formats.data_types import parse_type
 from .duckdb.types import to_duck
 from .meaning import Meaning
@@ -207,7 +208,7 @@ class Plan:
     key: tuple[str, ...] | None
     append_only: bool
     operators: list[Operator]
-    warnings: list[str]
+    warnings: list[WarningText]
     inputs: list[Input]
     stores: list[StoreLayout]
     statements: list[Statement]
@@ -252,6 +253,8 @@ class Plan:
     insert_only: list[str] = field(default_factory=list, compare=False)
     # For each output, the columns that cannot be null under the present constraints of its tables.
     never_null: list[list[str]] = field(default_factory=list, compare=False)
+    # Advice on the query, and statements of how it is read.
+    notes: list[str] = field(default_factory=list, compare=False)
 
     def running_stores(self) -> list[StoreLayout]:
         """`stores`, after those of `run/deferred_rows.py`. A deferred row also has its batch, number and commit."""
@@ -362,7 +365,7 @@ class Plan:
 
     def to_json(self) -> dict[str, Any]:
         data = asdict(self)
-        del data['closings'], data['insert_only'], data['never_null']
+        del data['closings'], data['insert_only'], data['never_null'], data['notes']
         data['operators'] = [operator.to_json() for operator in self.operators]
         _drop_unset(data, _OPTIONAL_OF_PLANS)
         for output in data.get('outputs', ()):

@@ -250,7 +250,8 @@ async function compileQueries(draft: Draft & Resolving): Promise<Partial<Draft>>
   };
   const { spec, skipped } = await withQueries(draft.spec, job, options);
   const warnings = (spec.queries ?? []).flatMap(({ plan }) => plan?.warnings ?? []);
-  return { spec, skipped, notes: warnings.map((text) => `warning: ${text}`) };
+  const notes = (spec.queries ?? []).flatMap(({ plan }) => plan?.notes ?? []);
+  return { spec, skipped, notes: [...warnings.map((text) => `warning: ${text}`), ...notes] };
 }
 
 function partitionQueries({ spec, job, facts, clock, input }: Draft & Resolving): Change {

@@ -220,7 +220,7 @@ export function withoutResultShapes(spec: JobSpec): JobSpec {
   });
   const queries = spec.queries?.map(({ hasQuotedNulls, infersJson, ...query }) => {
     if (query.plan === null) return query;
-    const { types, neverNull, ...plan } = query.plan;
+    const { types, neverNull, notes, ...plan } = query.plan;
     const outputs = plan.outputs?.map(({ neverNull, ...output }) => output);
     return { ...query, plan: { ...plan, ...(outputs && { outputs }) } };
   });

@@ -310,7 +310,7 @@ export class BatchSession implements ProtocolSession {
 
   /** Flattens the figures of an answer into counts with names such as `parse.in`. */
   #countsIn(message: ReportedCounts): NamedCount[] {
-    const { counts, late, counters, checksums, marks, texts, unmatched, warnings } = message;
+    const { counts, late, counters, checksums, marks, texts, unmatched, warnings, notes } = message;
     const named: NamedCount[] = [];
     for (const [i, [inputs, outputs]] of counts.entries()) {
       if (inputs === 0 && outputs === 0) continue;
@@ -325,6 +325,8 @@ export class BatchSession implements ProtocolSession {
     if (unmatched === true) named.push(['unmatched', 1]);
     for (const [topic, text] of Object.entries(warnings))
       named.push(['warnings', 1, { topic, message: text }]);
+    for (const [topic, text] of Object.entries(notes))
+      named.push(['warnings', 1, { topic, message: text, isNote: true }]);
     return named;
   }
 }

@@ -100,6 +100,8 @@ const results = z.object({
   outliers: z.array(z.tuple([text, text, text])).optional(),
   /** New warnings for the user, by topic. */
   warnings: z.record(text, text).default({}),
+  /** New notes for the user, by topic. */
+  notes: z.record(text, text).default({}),
   /** How many bytes at the end of the data say what has changed in the state. */
   state: count.default(0),
 });
@@ -190,7 +192,15 @@ export type ProcessMessage = z.output<typeof message>;
 export type ResultsMessage = z.output<typeof results>;
 export type ReportedCounts = Pick<
   ResultsMessage,
-  'counts' | 'late' | 'counters' | 'checksums' | 'marks' | 'texts' | 'unmatched' | 'warnings'
+  | 'counts'
+  | 'late'
+  | 'counters'
+  | 'checksums'
+  | 'marks'
+  | 'texts'
+  | 'unmatched'
+  | 'warnings'
+  | 'notes'
 >;
 
 /** @throws ZodError for anything that is no message */

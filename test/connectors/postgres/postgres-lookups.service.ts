@@ -170,7 +170,7 @@ testUnless(
     await shop.trade(50);
     const { code, stderr } = await strict.ended;
     t.is(code, 1);
-    t.regex(stderr, /warning: .*an update or delete there will fail the job/);
+    t.regex(stderr, /an update or delete there will fail the job/);
     t.regex(oneLine(stderr), /cannot apply the update .* inserts := true/);
     shop.writeQuery(', inserts := true');
     shop.run();

@@ -86,7 +86,7 @@ class Notebook(unittest.TestCase):
         self.assertIn('scaled replaces the earlier step', self.printed)
         self.assertEqual(self.cell(FARES), '[11, 41]')
         self.cell(self.add(5))
-        self.assertIn('warning: this transform() is added after', self.printed)
+        self.assertIn('this transform() is added after', self.printed)
         self.assertEqual(self.cell(FARES), '[16, 46]')
 
     def test_one_cell_may_use_a_function_twice(self):

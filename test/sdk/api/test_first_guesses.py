@@ -94,10 +94,10 @@ class FirstGuesses(unittest.TestCase):
             self.assertEqual(stream.test([]), [])
         self.assertEqual(rainstorm.csv(header=True).test(['a', 'x', 'y']), rows)
 
-    def test_a_list_of_strings_stays_one_line_of_json_with_a_warning(self) -> None:
-        with mock.patch('rainstorm.hosts.testing.warn') as warn:
+    def test_a_list_of_strings_stays_one_line_of_json_with_a_note(self) -> None:
+        with mock.patch('rainstorm.hosts.testing.note') as note:
             self.assertEqual(rainstorm.lines().test(['a', 'b']), ['["a", "b"]'])
-        self.assertIn('test(*lines)', warn.call_args.args[1])
+        self.assertIn('test(*lines)', note.call_args.args[1])
 
     def test_the_table_stdin_names_the_right_spelling(self) -> None:
         with self.assertRaisesRegex(GraphError, "FROM '-'"):

@@ -49,7 +49,7 @@ class Programs(unittest.TestCase):
         self.assertEqual(code, 1)
         self.assertIn('run() did nothing, because job.py was being imported', said)
         self.write('main.py', 'import job\nprint(1)')
-        self.assertEqual(self.python('main.py'), (0, f'warning: {said}'))
+        self.assertEqual(self.python('main.py'), (0, said))
         self.write('main.py', "from job import stops\nassert stops.test('a') == ['a']")
         self.assertEqual(self.python('main.py'), (0, ''))
 

@@ -96,7 +96,7 @@ def comparable(record, types):
 
 
 @opens_many_workers
-@mock.patch('rainstorm.formats.columns.warn', lambda topic, message: None)
+@mock.patch('rainstorm.formats.columns.note', lambda topic, message: None)
 class FrameValues(unittest.TestCase):
     def check(self, seed, library):
         types, rows = table(seed)

@@ -105,26 +105,26 @@ class DecimalCheck(unittest.TestCase):
                     results, failed = run(convert, prices('3,5', '1.5', '1.234', '2.25', '4,5'), size)
                     self.assertEqual((list(map(str, results)), failed), (['1.5', '1.234', '2.25'], 2))
 
-    def test_thousands_separators_beside_decimal_points_get_a_warning(self):
+    def test_thousands_separators_beside_decimal_points_get_a_note(self):
         for name, convert in CONVERSIONS.items():
             for value in ('1,200.50', '-1,234,567', '1,20,000.5', '1,200'):
                 for options in ({}, {'decimal': '.'}):
-                    warning = mock.patch('rainstorm.formats.decimal_check.warn')
-                    with self.subTest((name, value, options)), warning as warn:
+                    patch = mock.patch('rainstorm.formats.decimal_check.note')
+                    with self.subTest((name, value, options)), patch as note:
                         self.assertEqual(run(convert, prices('2.5', value, '999.25'), **options), ([2.5, 999.25], 1))
-                        warn.assert_called_once()
-                        self.assertRegex(warn.call_args.args[1], rf"'{value}' in column 'price' .*replace\(',', ''\)")
+                        note.assert_called_once()
+                        self.assertRegex(note.call_args.args[1], rf"'{value}' in column 'price' .*replace\(',', ''\)")
 
-    def test_thousands_separators_that_int_refuses_get_a_warning(self):
-        with mock.patch('rainstorm.formats.decimal_check.warn') as warn:
+    def test_thousands_separators_that_int_refuses_get_a_note(self):
+        with mock.patch('rainstorm.formats.decimal_check.note') as note:
             self.assertEqual(run(lambda row: int(row.price), prices('7', '1,200')), ([7], 1))
-        self.assertIn("'1,200' in column 'price'", warn.call_args.args[1])
+        self.assertIn("'1,200' in column 'price'", note.call_args.args[1])
 
-    def test_thousands_separators_in_a_column_that_did_not_fail_get_no_warning(self):
+    def test_thousands_separators_in_a_column_that_did_not_fail_get_no_note(self):
         for name, convert in CONVERSIONS.items():
-            with self.subTest(name), mock.patch('rainstorm.formats.decimal_check.warn') as warn:
+            with self.subTest(name), mock.patch('rainstorm.formats.decimal_check.note') as note:
                 self.assertEqual(run(convert, ['total;price', '1,200.50;19', '2,400.00;n/a']), ([19], 1))
-                warn.assert_not_called()
+                note.assert_not_called()
 
     def test_a_function_that_parses_commas_keeps_working(self):
         def parse(row):

@@ -198,9 +198,9 @@ class Windows(unittest.TestCase):
             ('2026-03-01 00:30', {'zone': 'America/New_York', 'time_zone': 'UTC'}, None),
             ('2026-03-01T00:30:00Z', {'zone': 'America/New_York'}, None),
         ]:
-            with self.subTest(time), mock.patch('rainstorm._time.warn') as warn:
+            with self.subTest(time), mock.patch('rainstorm._time.note') as note:
                 windows([time], every='1d', **options)
-                self.assertEqual([said in call.args[1] for call in warn.call_args_list], [True] if said else [])
+                self.assertEqual([said in call.args[1] for call in note.call_args_list], [True] if said else [])
 
     def test_mistakes_are_refused_when_the_file_loads(self):
         for options, message in [

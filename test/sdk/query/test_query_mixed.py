@@ -46,8 +46,8 @@ def column(task, failed=0):
 
 class MixedValues(unittest.TestCase):
     def setUp(self):
-        patch = mock.patch.object(check, 'warn')
-        self.warn = patch.start()
+        patch = mock.patch.object(check, 'note')
+        self.note = patch.start()
         self.addCleanup(patch.stop)
 
     def test_a_copy_keeps_the_object_and_like_finds_the_string_in_any_order(self):
@@ -143,7 +143,7 @@ class MixedValues(unittest.TestCase):
         with mock.patch.object(ResultReaders, 'formats', return_value=[TYPED]):
             task = rebuilt('SELECT g, v AS r FROM t', [first], [second])
         self.assertEqual(column(task), ['ann', '{"k":1}'])
-        self.assertIn('is read as text', self.warn.call_args.args[1])
+        self.assertIn('is read as text', self.note.call_args.args[1])
 
     def test_strings_that_hold_json_are_read_once_and_can_still_be_parsed_after_an_object(self):
         first, second, third = table_of('{"k":2}', '{"k":3}', OBJECT, wrapper='v.x')

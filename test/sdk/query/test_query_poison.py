@@ -29,7 +29,7 @@ class Poison(unittest.TestCase):
         sample = rows(good, *({**good, name: 'ERR'} for name in good))
         task = Task('SELECT max(upper(v.id)) || sum(v.a) || sum(v.b) AS r FROM t', sample).send(sample)
         self.assertEqual((task.results, task.failed), (result('ERR36'), 2))
-        self.assertRegex(str(task.stored['sql']['plan']['warnings']), 'v.a of t is read as BIGINT.* such as "ERR"')
+        self.assertRegex(str(task.stored['sql']['plan']['notes']), 'v.a of t is read as BIGINT.* such as "ERR"')
 
     def test_a_repeated_one_is_cheap_and_a_recovery_rejects_it_again(self) -> None:
         task = Task(SUM, rows(1)).send(rows(1, 'ERR'))

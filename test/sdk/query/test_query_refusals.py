@@ -91,7 +91,7 @@ PROGRAMS = [
 
 
 def answer(declare, views=()):
-    """The refusal of a job, or else its warnings."""
+    """The refusal of a job, or else its warnings and notes."""
     try:
         with mock.patch.object(running, 'declared', []) as declared:
             if final := declare():
@@ -104,7 +104,10 @@ def answer(declare, views=()):
         return str(error)
     sources = {graph.names[source]: POSTGRES if source.envelope else FACTS for source in graph.sources}
     compiled = compile_queries(graph, {'sources': sources, 'stored': {}}, b'')
-    return compiled.get('error') or str(compiled['queries'][0]['plan']['warnings'])
+    if 'error' in compiled:
+        return compiled['error']
+    plan = compiled['queries'][0]['plan']
+    return str(plan['warnings'] + plan.get('notes', []))
 
 
 class Positions(unittest.TestCase):

@@ -158,7 +158,8 @@ class EmptyColumns(unittest.TestCase):
 
     def test_the_first_value_gives_its_type_without_a_warning(self) -> None:
         task = self.check('max(v)', None, [9, 10], 10)
-        self.assertEqual((task.stored['sql']['plan']['warnings'], self.stderr.getvalue()), ([], ''))
+        plan = task.stored['sql']['plan']
+        self.assertEqual((plan['warnings'], plan.get('notes'), self.stderr.getvalue()), ([], None, ''))
 
     def test_text_stays_text_after_a_restart_unless_it_is_an_amount_that_the_query_orders(self) -> None:
         self.check('max(v)', None, ['a9', 'b'], 'b')

@@ -91,7 +91,7 @@ class Values(unittest.TestCase):
         for kind, text in ('csv', 'n\n1\n9007199254740993\n'), ('json', '{"n":1}\n{"n":9007199254740993}\n'):
             self.assertEqual(run("FROM 'in'", text, entry(kind, {'n': 'DOUBLE'}))[:2], ([{'n': 1}], 1))
 
-    def test_an_unknown_field_gets_one_warning_whatever_the_query_reads(self):
+    def test_an_unknown_field_gets_one_note_whatever_the_query_reads(self):
         rows = '{"n": 1, "new": 1, "user": {"id": 1, "age": 2}}\n' * 3
         listed = entry('json', {'n': 'BIGINT', 'user': 'STRUCT(id BIGINT)'})
         results, rejected, said = run("SELECT sum(n) AS n FROM 'in'", rows, listed)
@@ -119,7 +119,7 @@ class Values(unittest.TestCase):
     def test_nothing_is_detected_for_an_option_that_is_left_out(self):
         self.assertEqual(run("FROM 'in'", '1\n"2,50"\n3\n', entry('csv', {'1': 'DOUBLE'}))[:2], ([{'1': 3}], 1))
 
-    def test_a_type_in_the_query_wins_with_a_warning(self):
+    def test_a_type_in_the_query_wins_with_a_note(self):
         query = "FROM source('in', types := {N: 'VARCHAR'})"
         results, _, said = run(query, 'n\n1\n', entry('csv', {'n': 'BIGINT'}))
         self.assertEqual(results, [{'n': '1'}])

@@ -91,25 +91,25 @@ class Followed(unittest.TestCase):
         kept = 'the results that were already sent, with price in the earlier type .* as it was written with --restart$'
         with self.assertRaisesRegex(NarrowTypesError, f"; resume with types={{'price': 'VARCHAR'}} to keep {kept}"):
             task.send(priced('free'))
-        with mock.patch.object(type_changes, 'warn') as warn:
+        with mock.patch.object(type_changes, 'note') as note:
             task.declare({'price': 'VARCHAR'}).send(priced('free'))
-        self.assertRegex(warn.call_args.args[1], kept)
+        self.assertRegex(note.call_args.args[1], kept)
         self.assertEqual(task.results, [("{'price': 'free'}", 1), ("{'price': 2.5}", 1), ("{'price': 7.0}", 1)])
 
     def test_wider_exact_numbers_need_no_restart(self) -> None:
         task = Task('SELECT price FROM t', WHOLE, {'price': 'INTEGER'}).send(priced(7))
-        with mock.patch.object(type_changes, 'warn') as warn:
+        with mock.patch.object(type_changes, 'note') as note:
             task.declare({'price': 'BIGINT'}).send(priced(8))
-        self.assertRegex(warn.call_args.args[1], 'with price in the earlier type$')
+        self.assertRegex(note.call_args.args[1], 'with price in the earlier type$')
 
     def test_an_unsigned_integer_is_an_exact_number_and_an_interval_is_not(self) -> None:
         cases = [('UBIGINT', 8, 'in the earlier type$'), ('INTERVAL', 'P1D', 'with --restart$')]
         for declared, value, ending in cases:
             with self.subTest(declared):
                 task = Task('SELECT price FROM t', WHOLE, {'price': 'INTEGER'}).send(priced(7))
-                with mock.patch.object(type_changes, 'warn') as warn:
+                with mock.patch.object(type_changes, 'note') as note:
                     task.declare({'price': declared}).send(priced(value))
-                self.assertRegex(warn.call_args.args[1], ending)
+                self.assertRegex(note.call_args.args[1], ending)
 
     def test_the_key_of_a_sink_may_become_an_unsigned_integer_but_no_interval(self) -> None:
         def plan_with(key_type: str) -> Plan:

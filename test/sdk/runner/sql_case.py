@@ -114,7 +114,7 @@ class CaseJob(EditedJob):
     @property
     def plan_warnings(self):
         plans = [query['plan'] for query in self._queries.values() if query['plan']]
-        return [warning for plan in plans for warning in plan['warnings']]
+        return [warning for plan in plans for warning in plan['warnings'] + plan.get('notes', [])]
 
 
 def number_of(text):

@@ -62,10 +62,10 @@ class Offsets(unittest.TestCase):
                     length = datetime.fromisoformat(end) - datetime.fromisoformat(start)
                     self.assertEqual(length, count * timedelta(minutes=10), (every, offset, start))
 
-    def test_days_with_an_offset_get_no_warning_about_midnight(self):
-        with mock.patch('rainstorm._time.warn') as warn:
+    def test_days_with_an_offset_get_no_note_about_midnight(self):
+        with mock.patch('rainstorm._time.note') as note:
             windows(['2026-03-01T00:30:00+08:00'], every='1d', offset='-8h')
-        warn.assert_not_called()
+        note.assert_not_called()
 
     def test_only_an_offset_that_moves_the_windows_changes_the_signature(self):
         def signature(**options):

@@ -220,7 +220,7 @@ class Rules(unittest.TestCase):
         sql, tables = 'SELECT id, v FROM o LEFT JOIN lookup(p) USING (k)', TABLES['commits']
         strict = compile_query(sql, tables)
         declared = compile_query(sql, {**tables, 'o': tables['o'].as_inserts(SKIP)})
-        self.assertEqual((len(strict.warnings), declared.warnings), (1, []))
+        self.assertEqual((len(strict.notes), declared.notes), (1, []))
         self.assertEqual(strict.fingerprint, declared.fingerprint)
         for op in ('update', 'delete', 'truncate'):
             changes = lines({'op': one, 'after': {'id': 1, 'k': 1}, 'commit': 1} for one in ('insert', op))

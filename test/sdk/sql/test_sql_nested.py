@@ -63,7 +63,7 @@ class NestedJson(unittest.TestCase):
         self.assertIn('"[0.12345678901234567891]" does not fit', str(rejected))
 
     def run_query(self, query, sample, later=''):
-        """The results, the warnings of the plan, and those printed while the rows were read."""
+        """The results, the messages of the plan, and those printed while the rows were read."""
         columns, doubts = infer_columns(sample.encode(), JSON_LINES)
         table = Table(columns, True, inferred=tuple(columns), doubts=doubts, is_open=True)
         plan = compile_query(query, {'t': table})
@@ -71,9 +71,9 @@ class NestedJson(unittest.TestCase):
             self.assertEqual(view.absorb('t', (sample + later).encode(), JSON_LINES).rejected, [])
             view.flush()
             rows = b''.join(one.data for one in view.results('rows')).decode().splitlines()
-        return [json.loads(one) for one in rows], ' '.join(plan.warnings), text.getvalue()
+        return [json.loads(one) for one in rows], ' '.join(plan.warnings + plan.notes), text.getvalue()
 
-    def test_the_index_zero_warns_for_a_list_but_not_for_json(self):
+    def test_the_index_zero_gets_a_note_for_a_list_but_not_for_json(self):
         table = Table({'l': 'list<struct<tags:list<string>>>', 'j': 'json', 's': 'struct<l:json>'}, True)
         for query, name in (
             ('SELECT l[0].tags FROM t', 'l'),
@@ -83,7 +83,7 @@ class NestedJson(unittest.TestCase):
             ('SELECT l[1], j[0], s.l[0], (l::JSON)[0] FROM t', None),
             ('SELECT l[0] FROM (SELECT l::JSON AS l FROM t)', None),
         ):
-            found = [text.partition(',')[0] for text in compile_query(query, {'t': table}).warnings]
+            found = [text.partition(',')[0] for text in compile_query(query, {'t': table}).notes]
             self.assertEqual(found, [f'{name}[0] is always NULL'] if name else [], query)
 
     def test_nested_times_compare_as_times(self):

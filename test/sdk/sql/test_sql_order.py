@@ -45,7 +45,7 @@ class UnionAll(unittest.TestCase):
 
     def test_nothing_is_sorted_where_the_order_does_not_show(self):
         plan = compile_query('SELECT sum(n) FROM (FROM a UNION ALL FROM b)', TABLES)
-        self.assertEqual((plan.order, plan.warnings), ('', []))
+        self.assertEqual((plan.order, plan.warnings, plan.notes), ('', [], []))
 
 
 class Limit(unittest.TestCase):

@@ -1,6 +1,6 @@
 """The rules for a *closed* table, whose columns a schema file lists (`api/schema_file.py`).
 
-All its types are declared, so none widens. Any other field is left out with a warning, whatever the query reads.
+All its types are declared, so none widens. Any other field is left out with a note, whatever the query reads.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ def listed_fields(plan: Plan) -> list[dict[str, str]]:
 
 
 def close_inputs(node: Query, schemas: Sequence[Schema], plan: Plan) -> None:
-    """Marks the plan's closed tables, and warns of the listed types that the query overrides."""
+    """Marks the plan's closed tables, and notes the listed types that the query overrides."""
     inputs = {spec.name: spec for spec in plan.inputs}
     for table, schema in zip(node.tables, schemas):
         if not table.listed_columns or table.name not in inputs:
@@ -77,7 +77,7 @@ def close_inputs(node: Query, schemas: Sequence[Schema], plan: Plan) -> None:
         inputs[table.name].known_fields = columns
         for name, listed in table.listed_columns.items():
             if (declared := sql_type(columns[name])) != sql_type(listed):
-                plan.warnings.append(
+                plan.notes.append(
                     f'{name} of {table.name} is {sql_type(listed)} in the schema file, but the job declares it as '
                     f'{declared}, which applies; remove that declaration, or change the file'
                 )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..._dataclass import replace
-from ..._warnings import warn
+from ..._warnings import warn, wrong_result
 from ...sql.api import Accepts, Handover, SqlError, UpgradeError, library_version
 from .declarations import declared_types
 from .planning import QueryQuestion, compile_final, tables_of
@@ -103,9 +103,11 @@ def runnable_plan(node: Query, binding: Binding) -> Plan:
         if holds_parsed_times(plan, node.python_functions, declared):
             warn(
                 'zones in text',
-                f'a query began on DuckDB {plan.version}, and its state has times that may come from text; '
-                f'if that text names a zone such as America/Havana, whose rules may differ in {library_version()}, '
-                'equal times no longer match, so run `rainstorm update JOB --rebuild`',
+                wrong_result(
+                    f'a query began on DuckDB {plan.version}, and its state has times that may come from text; '
+                    f'if that text names a zone such as America/Havana, whose rules may differ in {library_version()}, '
+                    'equal times no longer match, so run `rainstorm update JOB --rebuild`'
+                ),
             )
     return plan
 

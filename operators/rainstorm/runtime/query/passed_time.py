@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from typing import cast
 
+from ..._warnings import WarningText, warning
 from ...graph.graph import reachable
 from ...graph.nodes import Map, keeps_records
 from ...graph.query import ROWS, Query
@@ -41,7 +42,7 @@ def passed_floors(node: Query, table: TableInput, schema: Schema, columns: Mappi
     return {name: bounds for name, bounds in (schema.floors or {}).items() if columns[name] == types[name]}
 
 
-def lost_time_warnings(node: Query, tables: Mapping[str, Table], plan: Plan) -> list[str]:
+def lost_time_warnings(node: Query, tables: Mapping[str, Table], plan: Plan) -> list[WarningText]:
     """Warns of windows that never close, because the watermark of an earlier query does not reach them."""
     outline = outline_of(node.text)
     if plan.append_only or not outline.has_windows or any(spec.is_timed or spec.floors for spec in plan.inputs):
@@ -52,10 +53,7 @@ def lost_time_warnings(node: Query, tables: Mapping[str, Table], plan: Plan) -> 
         earlier = [step for step in reachable([table.node], lambda step: step.inputs) if isinstance(step, Query)]
         is_timed = any(map(_has_timed_table, earlier))
         if is_timed and known.followed and not (known.changing or known.floors):
-            warnings.append(
-                f'the event time of the earlier query does not reach {table.name}, so its windows never close and '
-                f"its state grows; name its time in timed(), as in timed({table.name}, 'ts', late := '10s')"
-            )
+            warnings.append(warning('EVENT_TIME_NOT_PASSED', table=table.name))
     return warnings
 
 

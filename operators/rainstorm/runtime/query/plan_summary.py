@@ -26,6 +26,8 @@ def summary_of(plan: Plan, names: Sequence[str] = (), views: Sequence[str | None
         'warnings': plan.warnings,
         **_key_traits(plan),
     }
+    if plan.notes:
+        summary['notes'] = plan.notes
     if any(table.has_null_keys for table in plan.inputs):
         summary['hasNullKeys'] = True
     if plan.may_repeat_nulls:

@@ -12,7 +12,7 @@ import re
 from ..._dataclass import replace
 from ...graph.nodes import Map
 from ...graph.query import OPTIONS
-from ...graph.refusals import located_warning
+from ...graph.refusals import located_message
 from ...sql.api import (
     FIRST_VERSION,
     LATEST_EDITION,
@@ -190,13 +190,13 @@ def _compile_checked(node: Query, schemas: Sequence[Schema], inputs: Mapping[str
                 problem = f'{table.name} has no such column, and the query does not read it'
                 remedy = 'Check the spelling, or remove the declaration.'
                 raise SqlError(f'a type is declared for {name}, but {problem}. {remedy}', table=table.name)
-        plan.warnings += _added_column_warnings(node, table, schema)
+        plan.notes += _added_column_notes(node, table, schema)
     return plan
 
 
-def _added_column_warnings(node: Query, table: TableInput, schema: Schema) -> list[str]:
+def _added_column_notes(node: Query, table: TableInput, schema: Schema) -> list[str]:
     """Finds likely typos in `types := {...}`: columns that the table lacks, and that only a `*` reads."""
-    warnings = []
+    notes = []
     for name in table.types:
         if not schema.columns or spelled_column(name, schema):
             continue
@@ -205,8 +205,8 @@ def _added_column_warnings(node: Query, table: TableInput, schema: Schema) -> li
         if declaration and len(re.findall(word, node.text, re.IGNORECASE)) == 1:
             place = Place(node.text, declaration.start())
             problem = f'a type is declared for {name} at {place}, but {table.name} has no such column so far'
-            warnings.append(located_warning(node, f'{problem}, so * adds it as null. Check the spelling.'))
-    return warnings
+            notes.append(located_message(node, f'{problem}, so * adds it as null. Check the spelling.'))
+    return notes
 
 
 def _unknown_column_error(node: Query, schemas: Sequence[Schema], name: str) -> SqlError:
@@ -229,7 +229,7 @@ def _compile(node: Query, schemas: Sequence[Schema], tables: Mapping[str, Table]
         return compile_query(node.text, tables, node.python_functions, node.time_zone, like, prefers_changes, edition)
 
     plan = compile_in_form(node, compile_plan, like is not None)
-    plan.warnings = [located_warning(node, warning) for warning in plan.warnings]
+    plan.warnings = [located_message(node, message) for message in plan.warnings]
     plan.warnings += node.type_warnings
     if any(schema.followed for schema in schemas):
         plan.warnings += lost_time_warnings(node, tables, plan)

@@ -16,6 +16,7 @@ import re
 
 from ..._patterns import lazy_pattern
 from ..._traits import traits_in
+from ..._warnings import warning
 from ...graph.nodes import Sink, keeps_records
 from ...graph.query import CHANGES, OPTIONS, ROWS, Query, QueryOutput
 from ...sql.api import TYPED, SqlError, outline_of
@@ -53,10 +54,7 @@ def compile_in_form(node: Query, compile_plan: Callable[[bool], Plan], is_runnin
     if form == ROWS or (changing := compile_plan(True)).append_only:
         return plan
     if form == _UNKNOWN:
-        changing.warnings.append(
-            'the results are changes with op, before and after, although they could be plain rows, which need less '
-            f'state; choose with {_option(ROWS)} or {_option(CHANGES)}'
-        )
+        changing.warnings.append(warning('CHANGES_COULD_BE_ROWS', rows=_option(ROWS), changes=_option(CHANGES)))
     return changing
 
 
@@ -65,7 +63,7 @@ def check_form(node: Query, plan: Plan) -> None:
     forms = {ROWS if output.append_only else CHANGES for output in plan.each_output()}
     if node.emit and node.emit not in forms:
         problem = 'can change, so they cannot be plain rows' if node.emit == ROWS else 'are always plain rows'
-        notes = ''.join(f'\nNote: {warning}' for warning in plan.warnings)
+        notes = ''.join(f'\nNote: {message}' for message in (*plan.warnings, *plan.notes))
         raise SqlError(f'the results of this query {problem}; remove {_option(node.emit)}{notes}')
 
 

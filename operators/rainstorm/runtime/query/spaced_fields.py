@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from ...formats.leading_spaces import SpacedField, warn_of_space
+from ...formats.leading_spaces import SpacedField, note_space
 from ...graph.nodes import Source
 from ...sql.api import CSV_OBJECTS, Plan, Spelling, infer_columns
 
@@ -36,11 +36,11 @@ def _trimmed(value: object) -> object:
     return (value.lstrip(' ') or None) if type(value) is SpacedField else value
 
 
-def warn_of_spaces(columns: Sequence[str], table: TableInput, plan: Plan | None) -> None:
-    """Warns of those columns that the query may read, unless the user has declared the delimiter."""
+def note_spaces(columns: Sequence[str], table: TableInput, plan: Plan | None) -> None:
+    """Mentions those columns that the query may read, unless the user has declared the delimiter."""
     dialect = table.origin.form.dialect if isinstance(table.origin, Source) else None
     if dialect is None or dialect.delimiter is not None:
         return
     for name in columns:
         if plan is None or name in plan.used[table.name]:
-            warn_of_space(name)
+            note_space(name)

@@ -21,7 +21,7 @@ from __future__ import annotations
 from time import monotonic
 
 from ..._errors import UnsupportedError
-from ..._warnings import warn
+from ..._warnings import warn, warning
 from ...graph.query import Query
 from ...sql.api import MERGE, READ, default_alias, read_marks
 from ..chunk import FOREVER
@@ -201,8 +201,7 @@ class QueryOperator(QueryTables):
             self._versions.check_complete()
         self.clock.tick()
         if self.clock.is_starting:  # (5)
-            problem = 'the job was stopped before it had caught up with its sources, so now() has no safe value'
-            warn(f'{self.name} clock', f'{self.name} has no results: {problem}')
+            warn(f'{self.name} clock', warning('STOPPED_BEFORE_CLOCK_STARTED', step=self.name))
         elif self._continue_flush():
             self.flush()
         if not self.has_parts:

@@ -18,7 +18,7 @@ from functools import partial
 from typing import cast
 
 from ..._rows import Row
-from ..._warnings import warn
+from ..._warnings import note, warn
 from ...formats.copy_text import json_lines
 from ...formats.empty_strings import mark_empty_strings
 from ...graph.nodes import Source
@@ -54,7 +54,7 @@ from .planning import compile_sampled
 from .queue import Queue, QueuedBatch
 from .retried_decimals import note_comma_columns, with_points
 from .rows import Rows, as_columns, is_plain_json, named_lines_of, rows_of, values_of
-from .spaced_fields import warn_of_spaces
+from .spaced_fields import note_spaces
 from .state import ViewState
 from .topic_state import TopicState
 from .typed_tables import refusing
@@ -342,7 +342,7 @@ class QueryTables(ViewFeeder):
             convert = partial(with_points, columns=later_commas) if later_commas and self.context.is_retried else None
             types = decided_types(self.node, table, schema) if schema.is_csv else {}
             rows = rows_of(records, table, schema.form, schema.is_csv, self.columns(side), convert, types)
-            warn_of_spaces(rows.spaced, table, self.state.binding.plan)
+            note_spaces(rows.spaced, table, self.state.binding.plan)
         if self.context.is_retried and (reason := self._obstacle_to_retry(side)):
             rows.data = b''
             rows.failed = [(index, RowError(reason), record) for index, record in enumerate(records)]
@@ -422,6 +422,8 @@ class QueryTables(ViewFeeder):
             self._check_files(side)
         for number, message in enumerate(binding.plan.warnings):
             warn(f'{self.name} {number}', message)
+        for number, text in enumerate(binding.plan.notes):
+            note(f'{self.name} note {number}', text)
         self._absorb_all_held()
         for side in ended:
             self._advance_view(side, FOREVER)

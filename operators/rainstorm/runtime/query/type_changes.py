@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from ..._dataclass import replace
 from ..._errors import NarrowTypesError, UnsupportedError
-from ..._warnings import warn
+from ..._warnings import note
 from ...graph.query import OPTIONS
 from ...sql.api import (
     FILLED,
@@ -103,7 +103,7 @@ class TypeChanges:
         self._widen(wider, UnsupportedError(_IF_LOSSY))
         if sent:
             message = f'the query continues with the new types and keeps {sent}{redo}'
-            warn(f'declared types {wider.generation}', message)
+            note(f'declared types {wider.generation}', message)
 
     def _sent_results(self, declared: Plan) -> tuple[str, str]:
         """Describes the results that other types would leave as they are, if there may be any, and how to redo them."""

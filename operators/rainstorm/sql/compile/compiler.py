@@ -13,6 +13,7 @@ from collections.abc import Collection, Mapping, Sequence
 from itertools import chain
 
 from ..._dataclass import dataclass, replace
+from ..._warnings import warning
 from ...formats.data_types import format_type
 from ..duckdb.database import UTC
 from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
@@ -44,7 +45,7 @@ from .folded_columns import folded_columns
 from .hints import read_hints
 from .inputs import inputs_of
 from .join_order import is_lateral
-from .list_indexes import zero_index_warnings
+from .list_indexes import zero_index_notes
 from .lookups import ChangingStream, Lookups, refuse_recomputing
 from .maintained import ALL_RULES, LaterRules, with_kept_sinks
 from .notes import Notes
@@ -126,9 +127,9 @@ def _compile_query(
 
 
 def _complete(plan: Plan, compiler: _Compiler, watched: Collection[str]) -> None:
-    """Adds the warnings about types, and how to read each table. New fields are reported for the `watched` tables."""
+    """Adds the messages about types, and how to read each table. New fields are reported for the `watched` tables."""
     plan.meanings = json_meanings(plan.columns)
-    plan.warnings += zero_index_warnings(compiler.index, compiler.tables)
+    plan.notes += zero_index_notes(compiler.index, compiler.tables)
     for spec in plan.inputs:
         table = compiler.tables[spec.name]
         spec.known_fields = known_fields(table) if spec.name in watched else {}
@@ -342,17 +343,18 @@ class _Compiler(BoundQuery):
             outputs = reader.outputs(optimized, [output_name(n) for n in range(len(widths))], all(static))
             if [output.width for output in outputs] != widths:
                 raise UnreadablePlan('these outputs')
-        warnings = self._remove_order(builder, outputs) if self.is_followed else []
-        plan = self._plan(builder, outputs, static, warnings, is_whole=False)
+        notes = self._remove_order(builder, outputs) if self.is_followed else []
+        plan = self._plan(builder, outputs, static, is_whole=False)
+        plan.notes += notes
         return lookups.completed(plan, optimized)
 
     def _remove_order(self, builder: Builder, outputs: list[Sorted]) -> list[str]:
-        """Results that never end cannot be sorted, so this removes their order in place. Returns the warnings."""
+        """Results that never end cannot be sorted, so this removes their order in place. Returns the notes."""
         written = [self.query.node]
         if len(outputs) > 1:  # several outputs are the last CTEs
             ctes = self.query.script.node['cte_map']['map'][-len(outputs) :]
             written = [cte['value']['query_node'] for cte in ctes]
-        warnings = []
+        notes = []
         for n, rows in enumerate(outputs):
             if not rows.directions:
                 continue
@@ -361,8 +363,8 @@ class _Compiler(BoundQuery):
                 continue
             outputs[n] = Sorted(rows.unsorted())
             if {modifier['type'] for modifier in written[n]['modifiers']} == {'ORDER_MODIFIER'}:
-                warnings = ['ORDER BY without LIMIT has no effect on followed input']
-        return warnings
+                notes = ['ORDER BY without LIMIT has no effect on followed input']
+        return notes
 
     def _as_a_whole(self, reason: str | None) -> Plan:
         """The whole query as one operator without a key. `reason` is what no rule covers."""
@@ -373,10 +375,11 @@ class _Compiler(BoundQuery):
         query = QueryIndex(self.query.node)
         builder, sources = self._sources([stored_columns(query, table) for table in tables], static)
         outputs = recomputed_outputs(self, builder, sources, self.has_clock)
-        when = 'after each change' if self.is_followed else 'from all its stored input at the end'
-        warning = f'the whole query is recomputed {when}, which is slow on large input: no rule covers {reason}'
-        warnings = [warning] if reason and tables else []
-        return self._plan(builder, [*map(Sorted, outputs)], static, warnings, is_whole=True)
+        plan = self._plan(builder, [*map(Sorted, outputs)], static, is_whole=True)
+        if reason and tables:
+            when = 'after each change' if self.is_followed else 'from all its stored input at the end'
+            plan.warnings.insert(0, warning('WHOLE_QUERY_RECOMPUTED', when=when, reason=reason))
+        return plan
 
     def _store_results(self, builder: Builder, rows: list[Sorted]) -> tuple[Relation, list[Output]]:
         """Adds the last store, which holds the results of all outputs until they have been handed out."""
@@ -396,9 +399,7 @@ class _Compiler(BoundQuery):
         order = '' if self.is_followed else max(output.order for output in outputs)
         return Output(names, positions=[], key=None, append_only=append_only, order=order, time=None)
 
-    def _plan(
-        self, builder: Builder, rows: list[Sorted], static: list[bool], warnings: list[str], is_whole: bool
-    ) -> Plan:
+    def _plan(self, builder: Builder, rows: list[Sorted], static: list[bool], is_whole: bool) -> Plan:
         """Adds the store of the results, and assembles the plan from what the builder has collected."""
         self.builder = builder
         result, outputs = self._store_results(builder, rows)
@@ -436,7 +437,7 @@ class _Compiler(BoundQuery):
             key=whole.key,
             append_only=result.append_only,
             operators=[replace(operator, key=tuple(map(name_of, operator.key))) for operator in builder.operators],
-            warnings=warnings + hints.warnings,
+            warnings=hints.warnings,
             inputs=builder.inputs,
             stores=builder.stores,
             statements=builder.statements,

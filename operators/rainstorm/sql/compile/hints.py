@@ -13,6 +13,7 @@ from collections.abc import Iterator, Sequence
 
 from ..._dataclass import dataclass
 from ..._patterns import lazy_pattern
+from ..._warnings import WarningText, warning
 from ..duckdb.text import default_alias
 from ..plan import Input
 from ..script.statements import comments_of
@@ -28,7 +29,7 @@ class Hints:
     asks_for_exchanges: bool
     broadcast: frozenset[int]
     partitioned: frozenset[int]
-    warnings: list[str]
+    warnings: list[WarningText]
 
 
 def read_hints(sql: str, inputs: Sequence[Input]) -> Hints:
@@ -44,7 +45,7 @@ def read_hints(sql: str, inputs: Sequence[Input]) -> Hints:
         elif kind == 'EXCHANGE':
             asks_for_exchanges = True
         else:
-            warnings.append(f'the hint {kind} has no effect, because the only hints are {_KNOWN_HINTS}')
+            warnings.append(warning('UNKNOWN_HINT', hint=kind, known=_KNOWN_HINTS))
     for kind, name in named:
         numbers = [number for number, alias in aliases.items() if alias == name.lower()]
         obstacles = [] if numbers else [f'the tables are called {known}']
@@ -53,7 +54,7 @@ def read_hints(sql: str, inputs: Sequence[Input]) -> Hints:
                 obstacles.append(obstacle)
             else:
                 tables[kind].add(number)
-        warnings += [f'the hint {kind}({name}) has no effect, because {obstacle}' for obstacle in obstacles]
+        warnings += [warning('HINT_NOT_APPLIED', hint=kind, table=name, obstacle=obstacle) for obstacle in obstacles]
     asks_for_exchanges |= bool(named)
     return Hints(asks_for_exchanges, frozenset(tables['BROADCAST']), frozenset(tables['PARTITION']), warnings)
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ..._dataclass import replace
+from ..._warnings import warning
 from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
 from ..duckdb.text import parameter
 from ..plan import Plan
@@ -21,10 +22,6 @@ from .lookups import ChangingStream
 from .optional_keys import Results
 
 Compile = Callable[[], tuple[Plan, Builder]]
-_ADVICE = (
-    'with UNNEST in its FROM clause, this query gives changes, and each costs as much as the whole table; '
-    'to get plain rows at a constant cost, call unnest() in the select list of a subquery'
-)
 
 
 def cheaper_plan(joined: Compile, flat: Compile, has_lookups: bool) -> tuple[Plan, Builder]:
@@ -44,7 +41,7 @@ def cheaper_plan(joined: Compile, flat: Compile, has_lookups: bool) -> tuple[Pla
     if _forms(flat_plan) == _forms(joined_plan):
         return flat_plan, flat_builder
     if _waits_for_watermark(flat_plan):
-        joined_plan.warnings.append(_ADVICE)
+        joined_plan.warnings.append(warning('UNNEST_GIVES_CHANGES'))
         return joined_plan, joined_builder
     outputs = list(map(_in_form_of, flat_plan.outputs, joined_plan.outputs))
     return replace(_in_form_of(flat_plan, joined_plan), outputs=outputs), flat_builder

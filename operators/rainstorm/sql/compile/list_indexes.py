@@ -1,4 +1,4 @@
-"""Warns about `tags[0]` for a list of the input. It is always NULL, although Python and JSON count items from 0."""
+"""Points out `tags[0]` for a list of the input. It is always NULL, although Python and JSON count items from 0."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ..uses.query_index import QueryIndex
 _UNKNOWN: DataType = ('null',)
 
 
-def zero_index_warnings(query: QueryIndex, tables: Mapping[str, Table]) -> list[str]:
+def zero_index_notes(query: QueryIndex, tables: Mapping[str, Table]) -> list[str]:
     """Names are matched in any scope, so each of their meanings must be a list."""
     names = set()
     for node in query.nodes:

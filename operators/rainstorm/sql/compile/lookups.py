@@ -101,13 +101,13 @@ class Lookups:
         raise ChangingStream({**self._tables, **inserts})
 
     def completed(self, plan: Plan, optimized: Tree) -> Plan:
-        """Adds the waits and warnings that lookups need. `optimized` is the query that was read."""
+        """Adds the waits and notes that lookups need. `optimized` is the query that was read."""
         if not self._is_used:
             return plan
         if self._applied != count_lookups(optimized):  # one was read as an ordinary table (4)
             raise lookup_error('lookup() cannot be used at this place in the query. Join it in a view of its own.')
         bounded = [name for name in self._query.looked_up if not self._tables[name].followed]
-        warnings = [
+        notes = [
             f'lookup() takes the inserts of {default_alias(spec.name)}, so an update or delete there will fail the '
             'job; to ignore those, read the table with source(..., inserts := true)'
             for spec in plan.inputs
@@ -116,7 +116,7 @@ class Lookups:
         return replace(
             plan,
             waits_for=[name for name in self._tables if name in plan.waits_for or name in bounded],
-            warnings=plan.warnings + warnings,
+            notes=plan.notes + notes,
         )
 
 

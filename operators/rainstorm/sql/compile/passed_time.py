@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from ..._dataclass import replace
+from ..._warnings import warning
 from ..duckdb.errors import SqlError
 from ..plan import Plan, Table
 from .outline import outline_of
@@ -39,10 +40,7 @@ def compile_passing_time(
     if not timed.reads_passed_time:
         return timed
     calls = ' and '.join(f'timed({name})' for name in offered)
-    untimed.warnings.append(
-        f'the query reads {" and ".join(offered)} without timed(), so it closes no window and its state grows; '
-        f'write {calls} to use the event time of the earlier query'
-    )
+    untimed.warnings.append(warning('READ_WITHOUT_TIMED', tables=' and '.join(offered), calls=calls))
     return untimed
 
 

@@ -23,7 +23,7 @@ def notes_on_event_time(running: Plan, plan: Plan, graph: StoreGraph, output: in
     if not tables:
         return []
     names = ', '.join(default_alias(plan.inputs[table].name) for table in sorted(tables))
-    notes = [f'warning: from now on it leaves out the late rows of {names}']
+    notes = [f'from now on it leaves out the late rows of {names}']
     if not graph.upstream(store).isdisjoint(plan.closings):
         notes.append('its first windows may lack earlier rows')
     return notes

@@ -14,6 +14,7 @@ from functools import cached_property
 
 from ..._dataclass import replace
 from ..._time import iso
+from ..._warnings import warning_line, wrong_result
 from ..plan import Plan
 from .handover import Handover, Skip, Span
 from .kept_stores import KeptStores
@@ -97,9 +98,11 @@ class PartialWindows:
         _, gained = stores.differences(output)
         others = state.intersection(self._plan.closings).difference(ends, starts)
         if any(store not in stores.carried and self._newest_in(store) is not None for store in others):
-            notes.append('warning: its first windows may lack earlier rows, or repeat ones that it has delivered')
+            problem = 'its first windows may lack earlier rows, or repeat ones that it has delivered'
+            notes.append(warning_line(wrong_result(problem)))
         elif stores.old_output(output) and any(store in gained and store in stores.carried for store in others):
-            notes.append('warning: it takes over the windows of another output, which may repeat delivered starts')
+            problem = 'it takes over the windows of another output, which may repeat delivered starts'
+            notes.append(warning_line(wrong_result(problem)))
         return notes
 
     def _timed_tables(self, store: str) -> list[int]:

@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from ..._dataclass import replace
-from ..._warnings import warn
+from ..._warnings import note, warn
 from ..duckdb.database import Database
 from ..duckdb.errors import DataError, SqlError
 from ..plan import Input
 from ..read.conversion import Path
 from ..read.empty_columns import first_value_conditions
 from ..read.input_formats import Blocks, Format
-from ..read.new_fields import lost_field_problem, new_fields, warn_of_unlisted_fields
+from ..read.new_fields import lost_field_problem, new_fields, report_unlisted_fields
 from ..read.watched_values import null_conditions, strict_conditions, watches
 from .choose.choose import choose_for_batch
 from .profile.batch import ALL_PROBES, Probe, profile
@@ -83,7 +83,7 @@ class TypeCheck:
             return False
         if unknown_fields in probes and not is_open(table):
             if table.spec.is_closed or not table.types.is_sampled:
-                warn_of_unlisted_fields(database, table.spec, input_format)
+                report_unlisted_fields(database, table.spec, input_format)
             else:
                 self._may_lose_fields = bool(new_fields(database, table.spec, input_format, limit=1))
         batch = RawBatch(database, blocks, input_format, table, staged)
@@ -109,6 +109,8 @@ class TypeCheck:
             choice = choose_for_batch(replace(self.table, profiles=merge(found, self.table.profiles)))
             for topic, message in choice.warnings.items():
                 warn(topic, message)
+            for topic, text in choice.notes.items():
+                note(topic, text)
             self._may_lose_fields |= bool(choice.unread_fields)
             if choice.refusal is not None:
                 raise choice.refusal

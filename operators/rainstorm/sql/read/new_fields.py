@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 
-from ..._warnings import warn
+from ..._warnings import note, warn, wrong_result
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.text import commas, json_pointer, literal
@@ -17,7 +17,7 @@ from ..plan import Input, Table
 from .conversion import Path, naming, pointers, tree_of
 from .input_formats import Changes, CopyText, Csv, Format, JsonLines
 
-# Bounds the warnings about objects whose keys are data.
+# Bounds the messages about objects whose keys are data.
 REPORTED_MAX = 10
 _PROBE = 'a field that the sample lacks'
 _reported: set[str] = set()
@@ -41,14 +41,17 @@ def _with_probe(data_type: DataType) -> DataType:
     return (*data_type[:-1], _with_probe(data_type[-1])) if data_type[0] in ('list', 'map') else data_type
 
 
-def warn_of_unlisted_fields(database: Database, spec: Input, input_format: Format) -> None:
+def report_unlisted_fields(database: Database, spec: Input, input_format: Format) -> None:
     """For a table whose columns a schema has listed. Call this while the batch is in the database's input files."""
     for path in new_fields(database, spec, input_format, 2 * REPORTED_MAX) if len(_reported) < REPORTED_MAX else ():
         field = f'{".".join(path)} of {spec.name}'
         if len(_reported) < REPORTED_MAX:
             _reported.add(field)
-            added = f'the results lack the field {field}, which its schema has gained; to read it, use --restart'
-            warn(f'new field {field}', unlisted_field(field) if spec.is_closed else added)
+            if spec.is_closed:
+                note(f'new field {field}', unlisted_field(field))
+            else:
+                added = f'the results lack the field {field}, which its schema has gained; to read it, use --restart'
+                warn(f'new field {field}', wrong_result(added))
 
 
 def lost_field(value: object, data_type: DataType) -> Path | None:

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 
+from ..._warnings import WarningText, warning
 from ...formats.data_types import parse_type
 from ..duckdb.errors import DuckError, Place, SqlError, UnreadablePlan
 from ..duckdb.syntax import Tree, arguments, function_name, walk
@@ -39,7 +40,7 @@ def dialect_warnings(
     inputs: Mapping[str, Table],
     followed: Collection[str],
     nullability: Nullability,
-) -> list[str]:
+) -> list[WarningText]:
     """At most one warning. `inputs` has each table by its name in the query, and at least one is PostgreSQL's.
 
     `followed` names the views of the database, whose generated SQL already has PostgreSQL's meaning.
@@ -55,10 +56,7 @@ def dialect_warnings(
     if not differences:
         return []
     listed = [_with_places(difference, places) for difference, places in differences.items()]
-    return [
-        f"PostgreSQL could give other values for {'; '.join(listed)}. The query has DuckDB's meaning. For "
-        "PostgreSQL's, create it as a view in the database, and read that view."
-    ]
+    return [warning('OTHER_DIALECT', places='; '.join(listed))]
 
 
 def _differences(traced: _TracedQuery, sql: str, suspects: list[Tree], written: list[Tree]) -> dict[str, set[Place]]:

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ..._dataclass import dataclass, replace
+from ..._warnings import WarningText, wrong_result
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, UnreadablePlan
@@ -103,21 +104,23 @@ class Translation:
             if written.kind == 'numeric':  # a sink widens its column for a value with more digits
                 plan.columns[name] = _in_lists(f'decimal({DECIMAL_DIGITS_MAX},{written.size})', written.depth)
 
-    def _warnings(self, table: str, name: str) -> list[str]:
+    def _warnings(self, table: str, name: str) -> list[WarningText]:
         if (table, name) in self.findings.rounded:
-            return [
+            problem = (
                 f'{name} of {table} is a DECIMAL with up to {SCALE_MAX} places, because the query uses a form such as '
                 'PIVOT or COLUMNS(), and DuckDB may give it fewer where it meets a wider number. To choose the places, '
                 'declare the column as a DECIMAL.'
-            ]
+            )
+            return [wrong_result(problem)]
         if (table, name) not in self.findings.differences:
             return []
         operation, cause = self.findings.differences[table, name]
         kind = sql_type(self.tables[table].columns[name])
-        return [
+        problem = (
             f'{name} of {table} has {cause}, and the query {operation} it as plain text, so the result may differ '
             f"from PostgreSQL's. To accept that, declare the column as {kind}."
-        ]
+        )
+        return [wrong_result(problem)]
 
     def _written(self, meaning: Meaning, stored: str, position: int) -> Meaning | None:
         """The meaning with which a result column of the type `stored` is written, if it needs one.

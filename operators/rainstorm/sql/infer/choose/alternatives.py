@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
+from ...._warnings import WarningText, wrong_result
 from ...duckdb.text import default_alias
 from ...read.type_names import sql_type
 from ..column_types import Candidate
@@ -27,7 +28,9 @@ def other_types(question: Question, verdict: Verdict) -> Iterator[Picks]:
         yield picks
 
 
-def alternative_warnings(question: Question, verdict: Verdict, compiled: Callable[[Picks], Verdict]) -> list[str]:
+def alternative_warnings(
+    question: Question, verdict: Verdict, compiled: Callable[[Picks], Verdict]
+) -> list[WarningText]:
     """Rule 2."""
     plan = verdict.accepted_plan()
     warnings = []
@@ -41,10 +44,11 @@ def alternative_warnings(question: Question, verdict: Verdict, compiled: Callabl
             continue
         other = compiled(((side, candidate),)).plan
         if other and (shows == 'always' or other.columns != plan.columns):
-            warnings.append(
+            problem = (
                 f'{name} of {default_alias(table)} is read as {_shown(column.kind)}, but could be {_shown(kind)}; '
                 f'choose by declaring one of these types for {name} with {question.option}'
             )
+            warnings.append(wrong_result(problem))
     return warnings
 
 

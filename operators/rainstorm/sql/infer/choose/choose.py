@@ -21,8 +21,8 @@ from .alternatives import alternative_warnings
 from .candidates import RULES, Fallbacks
 from .columns import with_stored_sample, without_sample
 from .misreadings import TextOrderError
-from .narrowing import exposes_members, narrower_candidates, rejection_warnings
-from .shapes import quote_warnings
+from .narrowing import exposes_members, narrower_candidates, rejection_notes
+from .shapes import quote_notes
 
 Judge = Callable[[Picks], Verdict]
 
@@ -46,7 +46,7 @@ def choose(question: Question, virtual_columns: Collection[str] = ()) -> Verdict
     verdict = judge(picks)
     plan = verdict.accepted_plan()
     plan.warnings += alternative_warnings(question, verdict, lambda more: accepts(picks + more))
-    plan.warnings += quote_warnings(question, verdict) + rejection_warnings(question, picks)
+    plan.notes += quote_notes(question, verdict) + rejection_notes(question, picks)
     return verdict._replace(types=list(map(without_sample, verdict.types)))
 
 
@@ -62,6 +62,7 @@ def choose_for_batch(table: RunningTable) -> Choice:
             choice.learned = merge(earlier.learned, choice.learned)
             choice.rejected |= earlier.rejected
             choice.warnings |= earlier.warnings
+            choice.notes |= earlier.notes
             if choice.changes or choice.refusal:
                 return choice
     return choice

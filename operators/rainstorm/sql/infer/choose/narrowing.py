@@ -95,16 +95,16 @@ def numbers_with_signs(question: Question, verdict: Verdict, is_accepted: Callab
     return tuple(picks)
 
 
-def rejection_warnings(question: Question, picks: Picks) -> list[str]:
-    warnings = []
+def rejection_notes(question: Question, picks: Picks) -> list[str]:
+    notes = []
     for side, candidate in picks:
         if not candidate.example:
             continue
         name = '.'.join(path_to(candidate.column, candidate.place or ()))
         kind = sql_type(format_type(with_text_for_null(parse_type(candidate.kind))))
-        warnings.append(
+        notes.append(
             f'{name} of {default_alias(question.tables[side].name)} is read as {kind}, because the query cannot use '
             f'values such as {candidate.example}; their rows become dead letters. To confirm that, declare the type '
             f'with {question.option}'
         )
-    return warnings
+    return notes

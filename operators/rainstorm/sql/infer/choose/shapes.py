@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from itertools import compress
 
+from ...._warnings import wrong_result
 from ....formats.data_types import format_type, parse_type
 from ...duckdb.errors import SqlError
 from ...duckdb.text import default_alias
@@ -76,10 +77,10 @@ def _is_united_with_text(uses: Uses, path: Path, plan: Plan) -> bool:
     return has_text and uses.is_united and not uses.as_json
 
 
-def quote_warnings(question: Question, verdict: Verdict) -> list[str]:
-    """Warns of strings that a typed output gets as JSON. After the sample, an object would have left them text (4)."""
+def quote_notes(question: Question, verdict: Verdict) -> list[str]:
+    """Mentions strings that a typed output gets as JSON. After the sample, an object would have left them text (4)."""
     plan = verdict.accepted_plan()
-    warnings = []
+    notes = []
     for table, types in zip(question.tables, verdict.types):
         outputs = [output for form, output in zip(table.output_formats, plan.each_output()) if form == TYPED]
         if not any('json' in kind for output in outputs for kind in output.columns.values()):
@@ -88,12 +89,12 @@ def quote_warnings(question: Question, verdict: Verdict) -> list[str]:
             column_type = types.type_of(name)
             for path in paths_to(column_type, 'json', (name,)):
                 if types.has_strings(path) and not table.uses.of(column_type, path).as_json:
-                    warnings.append(
+                    notes.append(
                         f'{".".join(path)} of {default_alias(table.name)} has strings beside objects or arrays, so it '
                         'is read as JSON, in which strings keep their quotes. To choose between JSON and VARCHAR, '
                         f'declare the type with {question.option}'
                     )
-    return warnings
+    return notes
 
 
 def preferring_text(table: RunningTable, change: Candidate) -> Candidate:
@@ -136,7 +137,8 @@ def text_for_json(table: RunningTable) -> Choice:
             remedy = 'declare the column as VARCHAR to parse them, or as JSON to confirm that'
         if uses.trips_over_quotes:  # (3)
             return Choice(refusal=SqlError(f'{table.spec.name}: {problem}; {remedy}'))
-        _tolerate(choice, table, path, f'{problem}; {remedy}')
+        topic = _tolerate(choice, table, path)
+        choice.warnings[topic] = wrong_result(f'{table.spec.name}: {problem}; {remedy}')
     return choice
 
 
@@ -159,7 +161,9 @@ def json_for_text(table: RunningTable) -> Choice:
             _change(choice, path, as_json)
         else:
             problem = f'an object or array in the column {name} is read as text, like the other values'
-            _tolerate(choice, table, path, f'{problem}; declare the column as VARCHAR to confirm that, or as JSON')
+            remedy = 'declare the column as VARCHAR to confirm that, or as JSON'
+            topic = _tolerate(choice, table, path)
+            choice.notes[topic] = f'{table.spec.name}: {problem}; {remedy}'
     return choice
 
 
@@ -204,6 +208,7 @@ def _change(choice: Choice, path: Path, column_type: DataType) -> None:
     choice.problem = choice.problem or f'the column {".".join(path)} has objects or arrays beside other values'
 
 
-def _tolerate(choice: Choice, table: RunningTable, path: Path, message: str) -> None:
+def _tolerate(choice: Choice, table: RunningTable, path: Path) -> str:
+    """Returns the topic of the message about it."""
     choice.learned[key_of(path)] = seen(TOLERATED)
-    choice.warnings[f'{table.spec.name} {".".join(path)} nested'] = f'{table.spec.name}: {message}'
+    return f'{table.spec.name} {".".join(path)} nested'

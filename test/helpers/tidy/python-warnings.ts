@@ -1,0 +1,105 @@
+/** The Python package's rows in the table of warnings, and the places that warn. */
+import { matchesIn, type Source, type Verdict } from './source.ts';
+
+const PACKAGE = 'operators/rainstorm/';
+const MECHANISM = `${PACKAGE}_warnings.py`;
+
+/** The warnings that report a wrong or missing result, and so have no row. This list may only shrink. */
+export const wrongResultsInPython: Readonly<Record<string, readonly string[]>> = {
+  'api/query.py': ['a declared type that cannot be checked is replaced with another'],
+  'graph/join_keys.py': [
+    'in a parallel job that an earlier release began, a join misses keys of another type',
+  ],
+  'hosts/loaded_columns.py': ['"" is loaded as null if a file quotes every field'],
+  'hosts/migration.py': ['an outer join that an earlier release began emits no unmatched records'],
+  'runtime/query/edits.py': [
+    'edited windows lack the far-future rows that arrived after the edit was checked',
+  ],
+  'runtime/query/other_library.py': [
+    'after an upgrade of DuckDB, equal times from text with a zone name may not match',
+  ],
+  'sql/edit/partial_windows.py': [
+    'the first windows after an edit may lack rows, or repeat them',
+    'an output that takes over the windows of another may repeat some',
+  ],
+  'sql/infer/choose/alternatives.py': ['a type is guessed, and the other would give other results'],
+  'sql/infer/choose/shapes.py': [
+    'strings in a JSON column keep their quotes, its numbers sort as text, or members are not found',
+  ],
+  'sql/read/new_fields.py': ['the results lack a field that the schema of a source has gained'],
+  'sql/translate/translation.py': [
+    'PIVOT or COLUMNS() may round a numeric',
+    'an enum, a padded string or a collated one is compared as plain text',
+  ],
+};
+
+/** The files that show a message which was made elsewhere: by the engine, by a plug-in, or for a plan. */
+const RELAYS = [
+  'api/submitting.py',
+  'connectors/endpoint.py',
+  'hosts/opening.py',
+  'hosts/relay.py',
+  'runtime/query/tables.py',
+  'spark/query_plans.py',
+  'sql/infer/check.py',
+  'startup/sitecustomize.py',
+];
+
+const ROW_USED = /\bwarning\(\s*'(\w+)'/g;
+const WRONG_RESULT = /\bwrong_result\(/g;
+const SHOWN = /(?<!def )\b(?:warn|warning_line|(?<!_)warnings\.append)\(/g;
+const MADE = /\b(?:warning|wrong_result)\(/;
+const BYPASS = /['"^(]warning: |\b(?:WarningText|received_warning)\(/gi;
+
+/** The statement that contains the call at `start`, with the one before it, which may have made the message. */
+function surroundingsOf(text: string, start: number): string {
+  const previousLine = text.lastIndexOf('\n', text.lastIndexOf('\n', start) - 1);
+  let end = text.indexOf('(', start) + 1;
+  for (let depth = 1; depth > 0 && end < text.length; end++) {
+    if (text[end] === '(') depth += 1;
+    if (text[end] === ')') depth -= 1;
+  }
+  return text.slice(previousLine + 1, end);
+}
+
+function bypassesIn(source: Source): string[] {
+  if (RELAYS.includes(source.path.slice(PACKAGE.length))) return [];
+  const handMade = matchesIn(source, SHOWN).filter(
+    ({ match }) => !MADE.test(surroundingsOf(source.text, match.index)),
+  );
+  return [...handMade, ...matchesIn(source, BYPASS)].map(
+    ({ place }) => `${place}: this warning does not come from the table`,
+  );
+}
+
+/**
+ * Every warning of the package has a row or is listed in `wrongResults`, and every row is used. A plug-in's
+ * `context.warn` is exempt, since it states a fact about that plug-in's server.
+ */
+export function checkPythonWarnings(
+  files: readonly Source[],
+  table: Readonly<Record<string, unknown>>,
+  wrongResults: Readonly<Record<string, readonly string[]>>,
+): Verdict {
+  const modules = files.filter(
+    ({ path }) => path.startsWith(PACKAGE) && path.endsWith('.py') && path !== MECHANISM,
+  );
+  const problems = modules.flatMap(bypassesIn);
+
+  const uses = modules.flatMap((source) => matchesIn(source, ROW_USED));
+  for (const { match, place } of uses)
+    if (!(match[1] in table)) problems.push(`${place}: ${match[1]} has no row`);
+  for (const code of Object.keys(table))
+    if (!uses.some(({ match }) => match[1] === code)) problems.push(`nothing warns of ${code}`);
+
+  const found = new Map(
+    modules.map((source) => [source.path.slice(PACKAGE.length), matchesIn(source, WRONG_RESULT)]),
+  );
+  for (const file of new Set([...found.keys(), ...Object.keys(wrongResults)])) {
+    const count = found.get(file)?.length ?? 0;
+    const listed = wrongResults[file]?.length ?? 0;
+    if (count > listed) problems.push(`${file} warns of a wrong result; give the right one`);
+    if (count < listed) problems.push(`${file} warns of fewer wrong results; shorten the list`);
+  }
+  return { checked: uses.length, problems };
+}
