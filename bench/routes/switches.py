@@ -24,7 +24,13 @@ PYTHON_STEPS = [
         "tuple(map(int, orjson.__version__.split('.')[:3])) >= _OLDEST_VERSION",
         'False',
     ),
-    Route('time-parts', 'windows', '_time.py', 'not (self.format or self.is_seconds or self.unchecked)', 'False'),
+    Route(
+        'time-parts',
+        'windows',
+        '_time.py',
+        'not (self.format or self.is_seconds or self.unchecked or self.zone)',
+        'False',
+    ),
     Route('held-records', 'windows', 'runtime/clock.py', 'context.may_hold', 'False'),
     Route('regular-rows', 'filtered_csv', '_table.py', 'regular_lines(text, delimiter, len(self.names))', 'None'),
     Route(

@@ -103,8 +103,8 @@ const SQL: readonly Bug[] = [
   {
     name: 'a row exactly at the watermark is late',
     file: `${PACKAGE}/sql/run/late_rows.py`,
-    from: "f'time < {max(limits)}'",
-    to: "f'time <= {max(limits)}'",
+    from: "is_late = 'time < watermark'",
+    to: "is_late = 'time <= watermark'",
     caughtBy: ['test/sdk/cases/sql.test.ts', 'exactly at the watermark'],
   },
   {

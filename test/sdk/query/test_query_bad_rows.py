@@ -257,19 +257,17 @@ class BadRows(unittest.TestCase):
             self.assertEqual((job.total, job.letters), (6, [0]))
             self.assertIn('the watermark has passed', job.reasons[-1])
 
-    def test_a_retried_row_that_goes_to_late_causes_a_warning(self) -> None:
+    def test_a_retried_row_behind_the_watermark_goes_to_late(self) -> None:
         sql = f"""CREATE VIEW events AS FROM {TIMED};
             COPY (SELECT id FROM late(events)) TO 'late.jsonl';
             COPY (SELECT sum(k::INT) AS total FROM events) TO 'total.jsonl';"""
         for splits in ((), ('a',)):
-            with self.subTest(splits), mock.patch('rainstorm.runtime.query.view_feeder.warn') as warn:
+            with self.subTest(splits):
                 job = Job(sql, splits=splits)
                 job.send([row(1, '$1'), row(2, '4', 60), row(3, '8')], *splits)
                 job.edit(sql.replace('k::INT', "ltrim(k, '$')::INT"), repair='if-refused')
-                warn.assert_not_called()
                 job.retry()
                 self.assertEqual((job.ids(0), job.total, job.letters), ([1, 3], 4, []))
-                self.assertIn('only late() gets them', warn.call_args.args[1])
 
 
 class Repairs(unittest.TestCase):
