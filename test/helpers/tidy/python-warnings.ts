@@ -12,9 +12,6 @@ export const wrongResultsInPython: Readonly<Record<string, readonly string[]>> =
   ],
   'hosts/loaded_columns.py': ['"" is loaded as null if a file quotes every field'],
   'hosts/migration.py': ['an outer join that an earlier release began emits no unmatched records'],
-  'runtime/query/edits.py': [
-    'edited windows lack the far-future rows that arrived after the edit was checked',
-  ],
   'runtime/query/other_library.py': [
     'after an upgrade of DuckDB, equal times from text with a zone name may not match',
   ],

@@ -7,6 +7,7 @@ from datetime import datetime, timedelta
 from unittest import mock
 
 from edited_job import EditedJob, Refused
+from rainstorm.runtime.context import UnsupportedError
 from rainstorm.sql.compile.event_time import WATERMARK
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.duckdb.syntax import Syntax
@@ -69,6 +70,20 @@ class Windows(unittest.TestCase):
             job.edit(summed, ['future-rows'])
             job.send(rows(16, 30))
             self.assertEqual(values(job.end()['out']), [(6,), (6,), (12,), (18,), (18,)])
+
+    def test_such_a_row_that_arrives_after_the_check_stops_the_switch(self):
+        summed = script(out=windows('sum(3 * u)::BIGINT AS n'))
+        job = EditedJob(script(out=windows('count(*) AS n')))
+        job.send(rows(0, 15))
+        with mock.patch.object(job, 'restart'):
+            job.edit(summed)
+        job.send(rows(0, 1, ts='2096-01-01T00:00:00'))
+        with self.assertRaisesRegex(UnsupportedError, 'wrong clocks .*--drop-state future-rows'):
+            job.restart()
+            job.send(rows(15, 16))
+        job.edit(summed, ['future-rows'])
+        job.send(rows(15, 30))
+        self.assertEqual(values(job.end()['out']), [(6,), (6,), (6,), (18,), (18,)])
 
     def test_a_planted_early_switch_loses_a_window(self):
         with mock.patch.object(WindowEnds, 'common_end', lambda _, stores, start: start - 60_000_000):

@@ -12,12 +12,13 @@ import tempfile
 import unittest
 from contextlib import redirect_stderr
 from pathlib import Path
+from types import SimpleNamespace
 
 import rainstorm
 from fake_spark import graph_of, run_job
 from rainstorm._files import Format
 from rainstorm.hosts.inputs import natural_order
-from rainstorm.spark import SparkError, shuffle
+from rainstorm.spark import SparkError, driver, shuffle
 from rainstorm.spark.planning import plan_for_spark
 from rainstorm.spark.reading import HEAD_BYTES, head_of
 from rainstorm.spark.writing import column_names, csv_blocks
@@ -168,6 +169,12 @@ class Driver(unittest.TestCase):
     def test_the_name_of_the_output_asks_for_parquet(self):
         ended = self.start("rainstorm.jsonl('in').run()", '--to', 'out.parquet')
         self.assertRegex(ended.stderr, 'cannot write out.parquet in this format without the types of a query')
+
+    def test_the_name_of_the_output_asks_for_csv(self):
+        for given, chosen in ((None, 'csv'), ('json', 'json')):
+            sink = SimpleNamespace()
+            driver._apply_output_options(sink, SimpleNamespace(to='out.csv', format=given, columns=None))
+            self.assertEqual(sink.options, {'format': chosen})
 
     def test_without_java_the_error_says_how_to_install_it(self):
         ended = self.start("rainstorm.jsonl('in').run()", files={'pyspark.py': ''}, JAVA_HOME='none')

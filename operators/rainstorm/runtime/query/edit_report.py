@@ -14,7 +14,7 @@ from ...graph.fusion import FusedQuery
 from ...sql.api import ADDED, AT_POSITION, KEEP_STATE, UNDO, Obstacle, is_stored
 from .closed_tables import listed_fields
 from .consumers import output_names, output_nodes, queries_after
-from .pending_edit import FUTURE_ROWS, WAITING_FOR_TABLE, WAITING_ROWS, PendingEdit, reads_any, stores_of
+from .pending_edit import WAITING_FOR_TABLE, WAITING_ROWS, PendingEdit, reads_any, stores_of
 from .schema_obstacles import column_changes, obstacle_to
 from .typed_tables import refusing
 
@@ -48,8 +48,7 @@ def report_edit(query: QueryOperator, edit: PendingEdit) -> dict[str, Any]:
         problem = f'the job has not run since {name} was removed'
         obstacles.append(Obstacle(problem, 'resume it without that source first'))
     if loss := edit.lost_future_rows(binding, transition):
-        remedy = f'pass --drop-state {FUTURE_ROWS} to give up only those rows'
-        obstacles.append(Obstacle(f'the edited windows would lack {loss}', remedy))
+        obstacles.append(loss)
 
     view_changes = []
     if not isinstance(query.node, FusedQuery):  # fusing queries generates views that the user has not written

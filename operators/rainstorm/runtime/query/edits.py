@@ -20,7 +20,6 @@ which *stores* (tables of state) carry over; `pending_edit.py` obtains it. A *fl
 from __future__ import annotations
 
 from ..._dataclass import replace
-from ..._warnings import warn, wrong_result
 from ...sql.api import ADDED, DROPPED, Handover, Obstacle, with_kept_slots
 from ..context import UnsupportedError
 from .edit_report import report_edit
@@ -113,8 +112,8 @@ class Edits:
         if self._needs_flush(transition):
             self._postpone(transition)
             return
-        if loss := edit.lost_future_rows(binding, transition):
-            warn(f'future rows of {query.name}', wrong_result(f'the edited windows of {query.name} lack {loss}'))
+        if obstacle := edit.lost_future_rows(binding, transition):
+            raise self._refusal(obstacle)
         self._switch(binding, transition)
 
     def _needs_flush(self, transition: Transition) -> bool:

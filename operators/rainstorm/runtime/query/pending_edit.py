@@ -207,8 +207,8 @@ class PendingEdit:
             text=self._query.node.text,
         )
 
-    def lost_future_rows(self, binding: Binding, transition: Transition) -> str | None:
-        """A phrase for the rows from wrong clocks that the switch would lose without the user's consent, or None.
+    def lost_future_rows(self, binding: Binding, transition: Transition) -> Obstacle | None:
+        """The obstacle, if the switch would lose rows from wrong clocks without the user's consent.
 
         A row that is dated 2099 opens a window without moving the watermark. Only the old plan has that window, and
         it cannot keep running until the window closes.
@@ -223,7 +223,9 @@ class PendingEdit:
             for clock in self._clocks_before(side):
                 outlier = max(outlier, highest_outlier(clock.state))
             if outlier > (self._highest_time(binding.plan.inputs[table].name, side) or NEVER):
-                return f'the rows from wrong clocks that the job has read so far, up to {shown_time(outlier)}'
+                loss = f'the rows from wrong clocks that the job has read so far, up to {shown_time(outlier)}'
+                remedy = f'pass --drop-state {FUTURE_ROWS} to give up only those rows'
+                return Obstacle(f'the edited windows would lack {loss}', remedy)
         return None
 
     def _highest_time(self, table: str, side: int) -> int | None:
