@@ -6,6 +6,6 @@ import rainstorm
 
 clicks = rainstorm.jsonl()
 clicks.transform(shapes.parse_click)
-clicks.timed('at')
+clicks.timed('at', late='0s')
 clicks.aggregate(key='visitor', gap='30s')(shapes.visit)
 clicks.run()
