@@ -183,8 +183,9 @@ function inTable({ name, isAll }: StarterData, text: string): Grouping | null {
     const title = /[",;|\t\n]/.test(field) ? `"${field.replaceAll('"', '""')}"` : field;
     return { source: 'csv()', field, value, example: `${JSON.stringify(title)}, 'a', 'b', 'a'` };
   }
-  const before = ','.repeat(header.indexOf(field));
-  const example = ['a', 'b', 'a'].map((value) => `'${before}${value}'`).join(', ');
+  const rowWith = (cell: string): string =>
+    header.map((column) => (column === field ? cell : '')).join(',');
+  const example = ['a', 'b', 'a'].map((cell) => `'${rowWith(cell)}'`).join(', ');
   const names = header.map((column) => `'${column}'`).join(', ');
   return { source: `csv(header=[${names}])`, field, value, example };
 }
