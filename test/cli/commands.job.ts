@@ -106,7 +106,7 @@ test('each command has a page of help', async (t) => {
   t.false(files.includes('verify'));
   const append = await page('help', 'fs', 'append');
   t.is(append, await page('fs', 'append', '--help'));
-  t.regex(await page('run', '--help'), /--to FILE +like -o/);
+  t.regex(await page('run', '--help'), /--to FILE +another spelling of -o/);
   t.regex(await page('fs', 'cat', '--help'), /--to BYTE +stop before this byte/);
   t.regex(append, /^Usage: rainstorm fs append NAME \[LOCAL\]\n[\s\S]*stdin[\s\S]*--data DIR/);
 });

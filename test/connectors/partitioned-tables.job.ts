@@ -107,28 +107,31 @@ test('new-files reads the same content once in each partition', async (t) => {
   );
 });
 
-test('a followed folder reads partitions that appear later, also after a suspension', async (t) => {
-  const place = new Place(t);
-  place.write('logs/hour=9/a.json', '{"n":1}\n');
-  script(place, 'jsonl()');
-  const run = ['run', 'read.py', 'logs', '--follow', '--to', 'out.txt'];
-  const first = place.start(run);
-  await place.untilLines(1);
-  writeAll(place, { 'logs/_SUCCESS': '{"n":0}\n', 'logs/hour=10/a.json': '{\n"n":2}\n' });
-  await place.untilLines(2);
-  first.interrupt();
-  await first.ended;
-  place.write('logs/hour=10/a.json', '{\n"n":2}\n{\n"n":3}\n');
-  const second = place.start(run);
-  await place.untilLines(3);
-  second.interrupt();
-  await second.ended;
-  t.deepEqual(parsed(place.text()), [
-    { n: 1, hour: 9 },
-    { n: 2, hour: 10 },
-    { n: 3, hour: 10 },
-  ]);
-});
+test.serial(
+  'a followed folder reads partitions that appear later, also after a suspension',
+  async (t) => {
+    const place = new Place(t);
+    place.write('logs/hour=9/a.json', '{"n":1}\n');
+    script(place, 'jsonl()');
+    const run = ['run', 'read.py', 'logs', '--follow', '--to', 'out.txt'];
+    const first = place.start(run);
+    await place.untilLines(1);
+    writeAll(place, { 'logs/_SUCCESS': '{"n":0}\n', 'logs/hour=10/a.json': '{\n"n":2}\n' });
+    await place.untilLines(2);
+    first.interrupt();
+    await first.ended;
+    place.write('logs/hour=10/a.json', '{\n"n":2}\n{\n"n":3}\n');
+    const second = place.start(run);
+    await place.untilLines(3);
+    second.interrupt();
+    await second.ended;
+    t.deepEqual(parsed(place.text()), [
+      { n: 1, hour: 9 },
+      { n: 2, hour: 10 },
+      { n: 3, hour: 10 },
+    ]);
+  },
+);
 
 test('only known bookkeeping is skipped, and a pattern can name it but adds no fields', async (t) => {
   const place = new Place(t);

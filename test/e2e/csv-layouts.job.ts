@@ -10,7 +10,7 @@ const FILES = {
 
 function script(count: string): string {
   return `import rainstorm
-stock = rainstorm.csv()
+stock = rainstorm.csv(null_padding=True)
 @stock.transform
 def line(row):
     return f'{row.site} {row.item} {${count}} {row.get("note")!r}'

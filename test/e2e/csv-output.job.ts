@@ -36,7 +36,7 @@ test.serial('a field of the last result becomes a column, in a file and on stdou
 });
 
 test.serial('the extra cell of a long row is kept', async (t) => {
-  const place = placeWith(t, 'True', 'a,b\n1,2\n3\n4,5,6\n', 'filter');
+  const place = placeWith(t, 'True', 'a,b\n1,2\n3,\n4,5,6\n', 'filter');
   t.is((await place.run(csv)).stdout, 'a,b,2\n1,2,\n3,,\n4,5,6\n');
 });
 

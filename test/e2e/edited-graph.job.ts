@@ -158,7 +158,7 @@ test('a killed job with several tasks gains and loses whole stages', async (t) =
     ['11223344', '11223', '11'],
   );
   t.deepEqual(idsIn(place, 'plain.jsonl'), [6, 7]);
-  await place.doneWithLetters(t, ['verify', 'q']);
+  await place.done(t, ['verify', 'q']);
 });
 
 test('a stage that has records left is removed only with consent', async (t) => {

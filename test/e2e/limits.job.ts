@@ -69,7 +69,8 @@ test.serial(
       script('', "rainstorm.count('x' * 300); assert len(row) == len(set(row.keys())) == 402"),
     );
     const name = 'n'.repeat(2000);
-    place.write('in.csv', table(400, 1000).replace('\n', `,${name},${name}\n`));
+    const [header, row] = table(400, 1000).split('\n');
+    place.write('in.csv', `${header},${name},${name}\n${row},1,2\n`);
     t.like(await place.run(RUN), { code: 0, stdout: '{"n": 1}\n' });
     t.is((await place.list<unknown[]>('jobs')).length, 1, 'the data directory is still readable');
   },
