@@ -20,6 +20,7 @@ import { codeOf, sourceOf, type Verdict } from './helpers/tidy/source.ts';
 import { checkSystemAccess } from './helpers/tidy/system.ts';
 import { checkFailpoints, checkSkips, checkTitles } from './helpers/tidy/tests.ts';
 import { checkDefaultTiers, checkTestsAreLoaded } from './helpers/tidy/tiers.ts';
+import { checkWarnings } from './helpers/tidy/warnings.ts';
 
 function problemsOf(t: ExecutionContext, { problems }: Verdict, ...patterns: RegExp[]): void {
   t.is(problems.length, patterns.length, problems.join('\n'));
@@ -52,6 +53,36 @@ test('a file outside the system modules that reads /proc or /sys is noticed', (t
     sourceOf('src/core/system/linux.ts', "readFile('/proc/vmstat');"),
   ];
   problemsOf(t, checkSystemAccess(files), /a\.ts:2: \/proc/, /b\.py:1: \/sys/, /c\.mjs:1: process/);
+});
+
+test('a warning that bypasses the table is noticed, and so are unused rows and entries', (t) => {
+  const files = [
+    sourceOf(
+      'src/cli/a.ts',
+      "// warning: this is a comment\nconst view = { warning: '' };\nsay('warning: lost');",
+    ),
+    sourceOf('src/cli/b.ts', "const message = 'lost' as Warning;"),
+    sourceOf('src/cli/c.ts', "warning('SLOW', {}); texts.map(receivedWarning);"),
+    sourceOf('src/cli/d.ts', "unlistedWarning('known'); unlistedWarning('new');"),
+    sourceOf(
+      'src/cli/e.ts',
+      "import { unlistedWarning } from '../core/index.ts';\nunlistedWarning('known');",
+    ),
+    sourceOf('src/cli/f.ts', ''),
+  ];
+  const known = ['a wrong result'];
+  const unlisted = { 'src/cli/d.ts': known, 'src/cli/e.ts': known, 'src/cli/f.ts': known };
+  problemsOf(
+    t,
+    checkWarnings(files, { codes: ['SLOW', 'SPARE'], receiving: ['src/cli/g.ts'], unlisted }),
+    /a\.ts:3 writes the prefix/,
+    /b\.ts:1 casts/,
+    /nothing uses SPARE/,
+    /c\.ts has 1 uses of receivedWarning/,
+    /d\.ts has 2 uses of unlistedWarning.*add a row/,
+    /f\.ts has 0 uses.*shorten the list/,
+    /g\.ts is gone/,
+  );
 });
 
 test('an import of a higher layer, or past an index.ts, is noticed', (t) => {

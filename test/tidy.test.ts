@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { faultTable } from '../src/core/index.ts';
+import { warningTable } from '../src/core/warning-table.ts';
 import { pythonWarnings } from '../src/core/warning-table-python.ts';
 import { checkCalls, checkEscapes } from './helpers/tidy/calls.ts';
 import { checkLinks } from './helpers/tidy/docs.ts';
@@ -26,6 +27,7 @@ import { projectFiles, readSource, type Verdict } from './helpers/tidy/source.ts
 import { checkSystemAccess } from './helpers/tidy/system.ts';
 import { checkFailpoints, checkSkips, checkTitles } from './helpers/tidy/tests.ts';
 import { checkDefaultTiers, checkTestsAreLoaded } from './helpers/tidy/tiers.ts';
+import { checkWarnings, receivingWarnings, unlistedWarnings } from './helpers/tidy/warnings.ts';
 
 const root = join(import.meta.dirname, '..');
 const paths = projectFiles(root);
@@ -77,6 +79,11 @@ test('every fault code is raised, and every raised code has a row', (t) =>
   gate(t, checkFaultCodes(typescript, faultTable)));
 test('every fault sentence says what to do and has no period', (t) =>
   gate(t, checkFaultSentences(faultTable)));
+test('every warning of src comes from the table, and every row is used', (t) => {
+  const codes = Object.keys(warningTable).filter((code) => !Object.hasOwn(pythonWarnings, code));
+  const receiving = Object.keys(receivingWarnings);
+  gate(t, checkWarnings(src, { codes, receiving, unlisted: unlistedWarnings }));
+});
 test('a remedy follows a separator, so that it is printed as a hint', (t) =>
   gate(
     t,

@@ -1,5 +1,7 @@
 /** Prints what a command would do. */
+
 import type { DryRun } from '../api/index.ts';
+import { isWarningLine } from '../core/index.ts';
 import type { ExitCode } from './command.ts';
 import type { CommandLine } from './command-line.ts';
 import { printResult } from './commands/print.ts';
@@ -56,5 +58,5 @@ export function dryRunLines(dryRun: DryRun, subject: string): string[] {
 }
 
 export function noteLine(note: string): string {
-  return note.startsWith('warning: ') ? note : `note: ${note}`;
+  return isWarningLine(note) ? note : `note: ${note}`;
 }

@@ -17,6 +17,8 @@ import {
   inputOf,
   type JobSink,
   type JobSpec,
+  type JobWarning,
+  jobWarningLine,
   readWarnings,
   sinksOf,
 } from '../job/index.ts';
@@ -40,7 +42,7 @@ import {
   type JobSummary,
   ProgressView,
   renderSummary,
-  summaryWarnings,
+  silentSummary,
   visible,
   visibleLines,
 } from './format/index.ts';
@@ -161,7 +163,13 @@ export class Following {
   #newOutputWarnings(): string[] {
     const fresh = this.outputWarnings().filter(({ topic }) => !this.#outputTopics.has(topic));
     for (const { topic } of fresh) this.#outputTopics.add(topic);
-    return fresh.map(({ message }) => `warning: ${visible(message)}`);
+    return fresh
+      .filter((each) => !this.#isHidden(each))
+      .map((each) => visible(jobWarningLine(each)));
+  }
+
+  #isHidden({ isNote }: JobWarning): boolean {
+    return Boolean(isNote && this.#options.io.isSilent);
   }
 
   /** The warnings that this command has not shown yet. `--quiet` does not hide them. */
@@ -175,11 +183,10 @@ export class Following {
     const all = await readWarnings(this.#options.service, job);
     const { shown } = this.#warnings;
     this.#warnings = { count, shown: all.length };
-    return all.slice(shown).flatMap(({ message, isNote }, index) => {
-      if (isNote && this.#options.io.isSilent) return [];
+    return all.slice(shown).flatMap((each, index) => {
+      if (this.#isHidden(each)) return [];
       const isEarlier = shown + index < (this.#options.earlierWarnings ?? 0);
-      const text = `${visibleLines(message)}${isEarlier ? ' (from an earlier run)' : ''}`;
-      return isNote ? text : `warning: ${text}`;
+      return `${visibleLines(jobWarningLine(each))}${isEarlier ? ' (from an earlier run)' : ''}`;
     });
   }
 
@@ -223,7 +230,7 @@ export class Following {
     }
     const summary = await this.#summary(view, first);
     const report = io.isSilent
-      ? summaryWarnings(summary)
+      ? silentSummary(summary)
       : [renderSummary(summary, io.terminal('stderr'))];
     if (io.isSilent && (await missingRecords(this.#options.service, view, commandFor)) !== null)
       report.push(...failureLines(summary, io.terminal('stderr')));

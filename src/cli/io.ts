@@ -1,6 +1,13 @@
 /** The streams, signals and clock that commands use; tests pass their own. */
 import process from 'node:process';
-import { type Clock, type Fault, fault, systemClock, withoutQueryValues } from '../core/index.ts';
+import {
+  type Clock,
+  type Fault,
+  fault,
+  isWarningLine,
+  systemClock,
+  withoutQueryValues,
+} from '../core/index.ts';
 import { type Terminal, terminalOf } from './format/index.ts';
 
 export interface Io {
@@ -78,6 +85,5 @@ export function tryWrite(stream: NodeJS.WriteStream, text: string | Uint8Array):
 
 /** Prints a line about a run on stderr. With --silent, it prints only one that is marked as a warning. */
 export async function inform(io: Io, text: string): Promise<void> {
-  if (!io.isSilent || text.startsWith('warning: '))
-    await write(io.stderr, `${withoutQueryValues(text)}\n`);
+  if (!io.isSilent || isWarningLine(text)) await write(io.stderr, `${withoutQueryValues(text)}\n`);
 }

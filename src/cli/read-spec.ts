@@ -84,7 +84,7 @@ async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
     const [{ file }] = sinkSpecs(spec);
     const kind = foreignFormat(file); // this form has no way to choose a format
     if (kind !== null) {
-      await write(io.stderr, `warning: ${file} will contain plain text, not ${kind}\n`);
+      await write(io.stderr, `${file} will contain plain text, not ${kind}\n`);
     }
     return spec;
   }

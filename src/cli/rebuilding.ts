@@ -1,5 +1,5 @@
 import type { Service, Submitted } from '../api/index.ts';
-import { sleep } from '../core/index.ts';
+import { isWarningLine, sleep } from '../core/index.ts';
 import { planJob, type WiderTypes } from '../job/index.ts';
 import { hasOvertakenRequest, typesToRebuildWith } from '../job-manager/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
@@ -37,7 +37,7 @@ export async function rebuild(
   await inform(io, `${cause}; ${action}`);
   // The wider types may have warnings of their own, such as that numbers are now sorted as text.
   for (const note of notesOf(submitted)) {
-    if (shownNotes.has(note) || !note.startsWith('warning: ')) continue;
+    if (shownNotes.has(note) || !isWarningLine(note)) continue;
     shownNotes.add(note);
     await write(io.stderr, `${visibleLines(note)}\n`);
   }

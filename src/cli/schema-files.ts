@@ -34,7 +34,7 @@ export async function writeSchema(
   io: Io,
 ): Promise<void> {
   const text = formatSchemaFile(entries);
-  for (const warning of warnings) await write(io.stderr, `warning: ${visibleLines(warning)}\n`);
+  for (const advice of warnings) await write(io.stderr, `${visibleLines(advice)}\n`);
   if (isPipe(path)) return write(io.stdout, text);
   const target = resolve(io.cwd, path);
   const refuse = (error: unknown): never => {

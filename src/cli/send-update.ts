@@ -6,7 +6,7 @@
  */
 import { resolve } from 'node:path';
 import type { Service, Updated, UpdateRequest } from '../api/index.ts';
-import { fault } from '../core/index.ts';
+import { fault, unlistedWarning, warningLine } from '../core/index.ts';
 import {
   clusterSpec,
   type JobSettings,
@@ -70,7 +70,11 @@ export async function sendUpdate(
   if (isPackageInUse) return send(request);
 
   for (const path of await changedUploads({ spec: stored, io, flags: line.flags }, stored)) {
-    const text = `warning: ${path} has changed, but the job keeps reading the copy that was uploaded when it started; to change a table while a job runs, keep it in HyDFS`;
+    const text = warningLine(
+      unlistedWarning(
+        `${path} has changed, but the job keeps reading the copy that was uploaded when it started; to change a table while a job runs, keep it in HyDFS`,
+      ),
+    );
     await write(io.stderr, `${visible(text)}\n`);
   }
   const local = await packageFor(service, spec ?? withArguments(stored, settings), {

@@ -86,6 +86,7 @@ export { UncachedFile } from './uncached-file.ts';
 export {
   isWarningLine,
   receivedWarning,
+  unlistedWarning,
   type Warning,
   type WarningCode,
   warning,

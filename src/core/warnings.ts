@@ -1,7 +1,7 @@
 /**
  * Warnings are messages from `warning-table.ts`.
  *
- *   notes.push(warningLine(warning('NO_TOPIC_YET', { url })));
+ *   notes.push(warningLine(warning('NO_TOPIC_YET', { pattern })));
  */
 import { fillTemplate, type ParameterNames } from './errors.ts';
 import { warningTable } from './warning-table.ts';
@@ -23,6 +23,14 @@ export function warning<C extends WarningCode>(code: C, parameters: WarningParam
 
 /** A message that another process has taken from the table: the Python package, a node, or a job's earlier run. */
 export function receivedWarning(message: string): Warning {
+  return message as Warning;
+}
+
+/**
+ * A warning that has no row, because it reports a result that may be wrong or missing. Each caller is a known
+ * fault, and is listed in test/helpers/tidy/warnings.ts. That list may only shrink.
+ */
+export function unlistedWarning(message: string): Warning {
   return message as Warning;
 }
 

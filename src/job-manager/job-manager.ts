@@ -29,7 +29,15 @@ import type {
 } from '../api/index.ts';
 import { acknowledgingSources } from '../connectors/index.ts';
 import { type ControlLog, isLive, type JobRecord } from '../control/index.ts';
-import { type Clock, fault, type Logger, type Random, randomId } from '../core/index.ts';
+import {
+  type Clock,
+  fault,
+  type Logger,
+  type Random,
+  randomId,
+  unlistedWarning,
+  type Warning,
+} from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import {
   decodeJobSpec,
@@ -212,13 +220,15 @@ export class JobManager implements JobService {
   }
 
   /** Releases what a cancelled job holds at its sources, such as a replication slot. Warns of what it leaves behind. */
-  async #afterCancel(id: string): Promise<readonly string[]> {
+  async #afterCancel(id: string): Promise<readonly Warning[]> {
     const plan = readablePlan(this.#known.record(id));
     if (plan === null) return [];
-    const warnings: string[] = [];
+    const warnings: Warning[] = [];
     if (!this.#known.find(id).isPending && (await isHalfSwitched(this.#options.fs, plan))) {
       warnings.push(
-        'only some outputs may have switched to the new version; run the job again to recompute them',
+        unlistedWarning(
+          'only some outputs may have switched to the new version; run the job again to recompute them',
+        ),
       );
     }
     if (plan.spec.sources.some(({ connector }) => connector)) {

@@ -6,7 +6,7 @@
  * The setting changes no result, so it is not part of the stored spec: a change needs neither a new attempt nor a
  * command in the control log, and a node of an earlier release ignores it.
  */
-import { fault, isFault } from '../core/index.ts';
+import { fault, isFault, warning, warningLine } from '../core/index.ts';
 import { jsonLines } from './dead-letter.ts';
 import { FRESHNESS_RULE, formatFreshness, parseFreshness } from './duration.ts';
 import { sourcesReaching } from './job-graph.ts';
@@ -88,7 +88,5 @@ export function warningsOfFreshness(spec: JobSpec, ms: number | undefined): stri
   const cause = table
     ? `a row that waited would be joined with a later version of ${table.file} in lookup()`
     : 'with `idle`, a row that waited could become late';
-  return [
-    `warning: the job processes each change at once despite its freshness of ${formatFreshness(ms)}, because ${cause}; the freshness only sets the limit for its lag`,
-  ];
+  return [warningLine(warning('FRESHNESS_UNUSED', { freshness: formatFreshness(ms), cause }))];
 }

@@ -484,7 +484,7 @@ export {
 } from './text-options.ts';
 export { finishedUploads, uploadMarkerOf } from './unfinished-uploads.ts';
 export { type Upload, uploadedName, uploadFolder, uploadOf, uploadSchema } from './uploads.ts';
-export { type JobWarning, readWarnings, warningsFileName } from './warnings.ts';
+export { type JobWarning, jobWarningLine, readWarnings, warningsFileName } from './warnings.ts';
 export {
   canRebuild,
   isNewTable,

@@ -16,6 +16,7 @@
  * stream, then Y cannot take them, so A cannot send them, and X gets none either.
  */
 
+import { unlistedWarning, warningLine } from '../core/index.ts';
 import { type FieldRef, NO_FIELD } from './endpoint-specs.ts';
 import type { StoredTraits } from './endpoint-traits.ts';
 import { isTable, traitsOf } from './endpoint-traits.ts';
@@ -188,9 +189,12 @@ export function notesOnLostTypes(spec: JobSpec): string[] {
   const fed = new Set(outputsOf(spec).flatMap(({ sinks }) => sinks ?? []));
   return [...fed]
     .filter((target) => hasColumns(target) && !takesControlLines(target))
-    .map(
-      ({ sink }) =>
-        `warning: ${sink.file} gets dates, decimals and bytes from Python as plain JSON, because a stage that is no Python stream shares its results; give the stream a sink of its own`,
+    .map(({ sink }) =>
+      warningLine(
+        unlistedWarning(
+          `${sink.file} gets dates, decimals and bytes from Python as plain JSON, because a stage that is no Python stream shares its results; give the stream a sink of its own`,
+        ),
+      ),
     );
 }
 

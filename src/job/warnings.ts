@@ -6,14 +6,16 @@
  * A task appends a warning before it commits the batch that raised it, and adds 1 to its `warnings`
  * count. Several tasks and attempts may append the same topic; readers keep the first.
  */
-import { isFault } from '../core/index.ts';
+import { isFault, type Warning, warningLine } from '../core/index.ts';
 import { jsonLines } from './dead-letter.ts';
 
-export interface JobWarning {
-  readonly topic: string;
-  readonly message: string;
-  /** It is advice, or says what the job has done, so it is printed as it is. */
-  readonly isNote?: true;
+/** A note takes the same way, but only states what the job has done, and is printed without the prefix. */
+export type JobWarning =
+  | { readonly topic: string; readonly message: Warning; readonly isNote?: undefined }
+  | { readonly topic: string; readonly message: string; readonly isNote: true };
+
+export function jobWarningLine(stored: JobWarning): string {
+  return stored.isNote ? stored.message : warningLine(stored.message);
 }
 
 export function warningsFileName(job: string): string {

@@ -1,4 +1,5 @@
 /** Shows users which nodes cannot run a job's tasks. */
+import { type Warning, warning } from '../core/index.ts';
 import { taskName } from '../job/index.ts';
 import type { JobRun, LeaderState } from './state.ts';
 import type { JobView } from './view-types.ts';
@@ -13,8 +14,8 @@ export function viewUnfitNodes({ control }: LeaderState, run: JobRun): Pick<JobV
 }
 
 /** One line for each unfit node, with the cause. */
-export function describeUnfitNodes({ unfitNodes = [] }: Pick<JobView, 'unfitNodes'>): string[] {
+export function describeUnfitNodes({ unfitNodes = [] }: Pick<JobView, 'unfitNodes'>): Warning[] {
   return unfitNodes.map(({ address, task, cause }) => {
-    return `${address} cannot run ${task}: ${cause.split('\n', 1)[0]}`;
+    return warning('NODE_UNFIT', { address, task, cause: cause.split('\n', 1)[0] });
   });
 }

@@ -3,7 +3,9 @@
  * These values cross the network and appear in `--json` output, so their members keep their names.
  * `views.ts` computes them.
  */
+
 import type { Counts, JobCause, JobState } from '../control/index.ts';
+import type { Warning } from '../core/index.ts';
 import type { StagePart } from '../job/index.ts';
 import type { TimeShares } from './gauge.ts';
 import type { LagView } from './lag.ts';
@@ -78,7 +80,7 @@ export interface JobView extends LagView, ServerViews {
   /** Notes on the results of a job that has ended; absent if there are none. */
   readonly remarks?: readonly string[];
   /** In the answer to a cancellation: what could not be cleaned up. */
-  readonly warnings?: readonly string[];
+  readonly warnings?: readonly Warning[];
   /** How many of its dead letters were retried; absent for none. */
   readonly retried?: number;
   /** The external systems that its tasks wait for, one message each; absent when there is none. */

@@ -24,7 +24,7 @@ export {
   type MaterializedView,
 } from './readers/materialized-views.ts';
 export { releaseReaders } from './readers/reader-views.ts';
-export { type DatabaseCode, readCode, refreshWarnings } from './readers/refreshers.ts';
+export { type DatabaseCode, notesOnRefreshers, readCode } from './readers/refreshers.ts';
 export {
   type Claim,
   claimingSql,
@@ -37,8 +37,8 @@ export { releaseSql } from './readers/release-sql.ts';
 export { readSwitchFacts, type SwitchFacts } from './readers/switch-facts.ts';
 export {
   commentedOut,
+  notesOnSwitch,
   switchSql,
-  switchWarnings,
   undoProblem,
   undoSql,
 } from './readers/switch-sql.ts';

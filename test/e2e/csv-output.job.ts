@@ -44,10 +44,10 @@ test.serial('without results, only known columns make a header', async (t) => {
   const place = placeWith(t, 'None', 'a,b\n1,2\n');
   const unknown = await place.run(csv);
   t.like(unknown, { code: 0, stdout: '' });
-  t.regex(unknown.stderr, /warning: the CSV output is empty and has no header.*--columns/);
+  t.regex(unknown.stderr, /the CSV output is empty and has no header.*--columns/);
   const listed = await place.run([...csv, '--columns', 'x,y']);
   t.is(listed.stdout, 'x,y\n');
-  t.notRegex(listed.stderr, /warning/);
+  t.notRegex(listed.stderr, /warning|has no header/);
 });
 
 test.serial('a selected column that no result has is reported', async (t) => {

@@ -225,10 +225,7 @@ test.serial('a log that grows is read up to the last whole line that it had', as
   t.is((await first.ended).code, 130);
   release();
   appendFileSync(path, 'newer\n');
-  t.regex(
-    await place.doneSoon(t, job),
-    /^warning: app\.log has grown since this job started, .*--restart/m,
-  );
+  t.regex(await place.doneSoon(t, job), /^app\.log has grown since this job started, .*--restart/m);
   t.deepEqual(place.lines(), lines);
   t.regex((await place.run(['verify', 'job'])).stdout, /^PROVED/m);
 });

@@ -7,8 +7,8 @@ import { PROGRESS_COLUMNS } from '../../src/connectors/sql/table-destination.ts'
 import {
   claimTable,
   findView,
+  notesOnRefreshers,
   readCode,
-  refreshWarnings,
   releaseSql,
 } from '../../src/views/index.ts';
 import { serialTest } from '../connectors/postgres/followed-run.ts';
@@ -243,7 +243,7 @@ serialTest('the code that refreshes a view is found in the catalog and in cron.j
        (2, 'REFRESH MATERIALIZED VIEW tally', 'elsewhere', NULL)`,
   );
   const code = await readCode(await Connection.open(polls.context()));
-  const warnings = refreshWarnings(code, [{ schema: 'coded', table: 'tally' }]);
+  const warnings = notesOnRefreshers(code, [{ schema: 'coded', table: 'tally' }]);
   t.deepEqual(
     warnings.map((warning) => warning.replace(/ refreshes tally.* switch|; first.*/g, '')),
     [

@@ -1,6 +1,6 @@
 /** Which code a switch warns of. */
 import test from 'ava';
-import { refreshWarnings } from '../../src/views/index.ts';
+import { notesOnRefreshers } from '../../src/views/index.ts';
 import type { Code } from '../../src/views/readers/refreshers.ts';
 
 const SWITCHED = ['tally', 'Süd "x"'].map((table) => ({ schema: 'public', table }));
@@ -15,7 +15,7 @@ function routine(name: string, text: string, ...triggers: string[]): Code {
 }
 
 function warningsOf(...code: Code[]): string[] {
-  return refreshWarnings({ code, views: VIEWS, unreadJobs: null }, SWITCHED);
+  return notesOnRefreshers({ code, views: VIEWS, unreadJobs: null }, SWITCHED);
 }
 
 const TEXTS = {

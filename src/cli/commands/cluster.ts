@@ -1,7 +1,7 @@
 /** `rainstorm members | switch | voters | points | leave | keygen`. */
 import { resolve } from 'node:path';
 import type { ClusterService, MemberRow, StoreRow } from '../../api/index.ts';
-import { fault, isFault, sleep } from '../../core/index.ts';
+import { fault, isFault, sleep, warning, warningLine } from '../../core/index.ts';
 import { describeUnfitNodes } from '../../leader/index.ts';
 import { ownerOf, reachCluster, reachNode } from '../../node/index.ts';
 import { makeKeyFile } from '../../transport/index.ts';
@@ -96,12 +96,13 @@ async function warnOfUnfitNodes(line: CommandLine, io: Io): Promise<void> {
   const timeout = sleep(io.clock, LEADER_MS, over.signal).then(() => []);
   try {
     const jobs = await ask(line, io, (service) => Promise.race([service.jobs(), timeout]));
-    for (const warning of jobs.flatMap(describeUnfitNodes)) {
-      await write(io.stderr, `warning: ${visible(warning)}\n`);
+    for (const message of jobs.flatMap(describeUnfitNodes)) {
+      await write(io.stderr, `${visible(warningLine(message))}\n`);
     }
   } catch (error) {
     if (!isFault(error)) throw error;
-    await write(io.stderr, `warning: cannot check the nodes' tasks: ${error.message}\n`);
+    const message = warning('TASKS_UNCHECKED', { reason: error.message });
+    await write(io.stderr, `${warningLine(message)}\n`);
   } finally {
     over.abort();
   }

@@ -1,6 +1,6 @@
 /** `rainstorm drain`: empties a node before maintenance. */
 import type { DrainRow } from '../../api/index.ts';
-import { fault, sleep } from '../../core/index.ts';
+import { fault, sleep, warning, warningLine } from '../../core/index.ts';
 import { isStarting, type TaskView } from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
@@ -29,8 +29,8 @@ async function drain(line: CommandLine, io: Io): Promise<ExitCode> {
   const { isNeededForQuorum } = await untilDrained(line, io, address);
   checkMoved(address, before, await ask(line, io, (service) => service.tasks()));
   if (isNeededForQuorum) {
-    const warning = `the cluster needs the vote of ${address} for a majority, and pauses while that node is stopped`;
-    await write(io.stderr, `warning: ${warning}\n`);
+    const message = warning('VOTE_NEEDED', { address });
+    await write(io.stderr, `${warningLine(message)}\n`);
   }
   const text = `${address} is drained; it takes work again after a restart or \`rainstorm drain --undo\``;
   await printResult(line, io, { text, json: { node: address, drained: true, isNeededForQuorum } });

@@ -1,7 +1,7 @@
 /** `rainstorm jobs` and `rainstorm status`. */
 
 import type { Service } from '../../api/index.ts';
-import { humanCount, isFault, sleep } from '../../core/index.ts';
+import { humanCount, isFault, sleep, warning, warningLine } from '../../core/index.ts';
 import {
   describeStaleViews,
   describeUnfitNodes,
@@ -157,7 +157,8 @@ async function warnOfDisks(service: Service, io: Io): Promise<void> {
   for (const { address, status, disk } of members ?? []) {
     if (disk === undefined) continue;
     const effect = status === 'alive' ? 'jobs may stall' : 'that node is offline';
-    await write(io.stderr, `warning: the disk of ${address} is ${disk}, so ${effect}\n`);
+    const message = warning('DISK_UNHEALTHY', { address, disk, effect });
+    await write(io.stderr, `${warningLine(message)}\n`);
   }
 }
 

@@ -1,8 +1,8 @@
 /** `rainstorm stop`: drains or cancels a job, waits for its end, and prints its final counts. */
 
 import type { Service } from '../../api/index.ts';
-import { sleep } from '../../core/index.ts';
-import { planJob, readWarnings } from '../../job/index.ts';
+import { sleep, warningLine } from '../../core/index.ts';
+import { jobWarningLine, planJob, readWarnings } from '../../job/index.ts';
 import { withObstacle } from '../../job-manager/index.ts';
 import {
   isResting,
@@ -86,7 +86,7 @@ async function awaitEnd(
 ): Promise<JobView> {
   let view = stopping;
   for (const warning of view.warnings ?? [])
-    await write(io.stderr, `warning: ${visible(warning)}\n`);
+    await write(io.stderr, `${visible(warningLine(warning))}\n`);
   if (!isResting(view.state) && mode === 'drain') {
     await write(
       io.stderr,
@@ -112,8 +112,9 @@ async function awaitEnd(
   // A source warns if it could not release something on its server, and a sink if it may have stored
   // wrong numbers. The topics of these warnings begin with the job's id.
   const storedWarnings = mode === 'drain' ? await readWarnings(service, view.job) : [];
-  for (const { topic, message } of storedWarnings) {
-    if (topic.startsWith(view.job)) await write(io.stderr, `warning: ${visible(message)}\n`);
+  for (const stored of storedWarnings) {
+    if (stored.topic.startsWith(view.job))
+      await write(io.stderr, `${visible(jobWarningLine(stored))}\n`);
   }
   const hasSourceFailed = jobCause(view)?.source !== undefined;
   if (hasSourceFailed) {

@@ -6,12 +6,12 @@ import {
   commentedOut,
   liveTableOf,
   type MaterializedView,
+  notesOnRefreshers,
+  notesOnSwitch,
   type RelationName,
-  refreshWarnings,
   releaseSql,
   type SwitchFacts,
   switchSql,
-  switchWarnings,
   undoProblem,
   undoSql,
 } from '../../views/index.ts';
@@ -94,10 +94,10 @@ async function printScript(
   for (const view of rows) {
     const copy = `COPY (FROM ${quoted(view.url)}) TO ${quoted(view.table)};`;
     lines.push(view.method === null ? commentedOut(copy) : copy);
-    if (view.method === null) await warn(io, remarksOf(view));
+    if (view.method === null) await advise(io, remarksOf(view));
   }
   if (rows.every(({ method }) => method === null))
-    throw usage('none of the views can be followed, so there is no script; see the warnings above');
+    throw usage('none of the views can be followed, so there is no script; see the reasons above');
   const script = lines.join('\n');
   await printResult(line, io, { text: script, json: { script } });
 }
@@ -127,8 +127,8 @@ async function printSwitch(
     throw usage(`${problem}; start the job that --script prints, or name the views to switch`);
   }
   const switched = survey.views.filter((view) => view.reader !== null || due.includes(view));
-  await warn(io, switchWarnings(facts, new Set(switched.map(({ oid }) => oid))));
-  await warn(io, refreshWarnings(await survey.code(), due));
+  await advise(io, notesOnSwitch(facts, new Set(switched.map(({ oid }) => oid))));
+  await advise(io, notesOnRefreshers(await survey.code(), due));
   const sql = switchSql(facts);
   const text = `${sql}\n\n${commentedOut(`To undo the switch:\n\n${undo}`)}`;
   await printResult(line, io, { text, json: { switch: sql, undo } });
@@ -161,8 +161,8 @@ function hasName({ schema, table }: RelationName, name: string): boolean {
   return name === table || name === `${schema}.${table}`;
 }
 
-async function warn(io: Io, warnings: readonly string[]): Promise<void> {
-  for (const warning of warnings) await write(io.stderr, `warning: ${visible(warning)}\n`);
+async function advise(io: Io, notes: readonly string[]): Promise<void> {
+  for (const note of notes) await write(io.stderr, `${visible(note)}\n`);
 }
 
 function usage(problem: string): Error {

@@ -31,7 +31,7 @@ export {
   failureLines,
   type JobSummary,
   renderSummary,
-  summaryWarnings,
+  silentSummary,
 } from './summary.ts';
 export {
   type Cell,

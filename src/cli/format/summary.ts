@@ -66,13 +66,9 @@ export function renderSummary(summary: JobSummary, terminal: Terminal = plainTer
 }
 
 /** What --silent keeps of the summary: the reasons why the output may lack results. */
-export function summaryWarnings(summary: JobSummary): string[] {
-  const warnings: string[] = [];
-  if (summary.outcome === 'cancelled')
-    warnings.push(
-      [title(summary, plainTerminal), ...failureLines(summary, plainTerminal)].join('\n'),
-    );
-  return warnings.map((text) => `warning: ${text}`);
+export function silentSummary(summary: JobSummary): string[] {
+  if (summary.outcome !== 'cancelled') return [];
+  return [title(summary, plainTerminal), ...failureLines(summary, plainTerminal)];
 }
 
 export function failureLines(

@@ -20,7 +20,7 @@
  * Python reads only the logs of Spark and Delta Lake
  * (`operators/rainstorm/hosts/table_formats.py`).
  */
-import { fault, isFault, reasonOf } from '../../core/index.ts';
+import { fault, isFault, reasonOf, unlistedWarning, warningLine } from '../../core/index.ts';
 import { encodeDeletedRows } from '../parquet/deleted-rows.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
 import type { CommitLog, OpenFolder, Snapshot } from './commit-log.ts';
@@ -144,7 +144,7 @@ export class TableLogs {
       if (!search.isPattern && !search.known) refuseGap(search, found, snapshot.lostStart);
       if (skipped > 0 && !isFollowed) search.note?.(noteOnUncommitted(source, skipped));
       if (snapshot.assumption !== undefined)
-        search.note?.(`warning: ${source}: ${snapshot.assumption}`);
+        search.note?.(warningLine(unlistedWarning(`${source}: ${snapshot.assumption}`)));
     }
     if (!isFollowed) return [...kept];
     return [...kept].sort((a, b) => (order.get(a) ?? 0) - (order.get(b) ?? 0));

@@ -7,7 +7,7 @@
  * the connector's source or sink half, whose hooks `connector.ts` describes.
  */
 
-import { about, isFault, present, reasonOf } from '../../core/index.ts';
+import { about, isFault, present, reasonOf, type Warning, warning } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type Guarantees,
@@ -440,14 +440,14 @@ export function named({ spec }: Job, { endpoint, id }: BoundSource): NamedSource
 export async function release(
   bound: BoundSource | BoundSink,
   host: ConnectorHost,
-): Promise<string | null> {
+): Promise<Warning | null> {
   const source = bound as BoundSource;
   const { side, endpoint } = source;
   try {
     await limited(source, host, async (context) => side.release?.(context));
     return null;
   } catch (error) {
-    return `what the job kept at ${endpoint.url} under the id ${bound.id} was not removed: ${reasonOf(error)}`;
+    return warning('NOT_RELEASED', { url: endpoint.url, id: bound.id, reason: reasonOf(error) });
   }
 }
 

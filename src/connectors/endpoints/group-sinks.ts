@@ -1,4 +1,5 @@
 /** Decides which sinks of a job commit together (`job/commit-groups.ts`). */
+import { warning, warningLine } from '../../core/index.ts';
 import {
   type JobPlan,
   type JobSink,
@@ -27,7 +28,7 @@ export function notesOnSeparateCommits(job: Job): string[] {
     const apart = outputs.filter(({ sink }) => lead === undefined || sink.committedBy !== lead);
     if (database === null || outputs.length === 1 || apart.length === 0) return [];
     const reasons = apart.map((output) => `${output.sink.file} ${whyCommittedApart(output)}`);
-    return `warning: the tables of one database do not all commit together, so a reader may find a source transaction in only some of them: ${reasons.join('; ')}`;
+    return warningLine(warning('SEPARATE_COMMITS', { reasons: reasons.join('; ') }));
   });
 }
 

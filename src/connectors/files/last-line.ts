@@ -10,15 +10,20 @@
  *     it once for each half of a line. Where E1 would count its line, the job warns instead.
  * E4  A line that does not count when the job stops becomes a dead letter.
  */
-import { type Clock, Fault, type OpenFiles, system } from '../../core/index.ts';
+import {
+  type Clock,
+  Fault,
+  type OpenFiles,
+  system,
+  type Warning,
+  warning,
+} from '../../core/index.ts';
 import type { JobWarning, SourceSpec } from '../../job/index.ts';
 import type { LogCut, LogGeneration } from './log-generation.ts';
 
 const QUIET_MS = 10_000;
 /** One list of open files serves all logs of a source for this long. */
 const LIST_MS = 1000;
-const NO_LIST =
-  'because lsof could not list the processes that write the file; append a line end, or install lsof';
 
 /** A job file reads these as lines too. */
 const DATA_FILE = /\.(?:csv|tsv|json|jsonl|ndjson)$/i;
@@ -111,7 +116,8 @@ export class LastLine {
       const hasWriter = await this.#writers.have(file);
       if (hasWriter === false) return this.#cut(file, pending, first, most);
       pending.dueAt = now + QUIET_MS;
-      if (hasWriter === null && !this.#isStopping) await this.#warn(`waits, ${NO_LIST}`);
+      if (hasWriter === null && !this.#isStopping)
+        await this.#warn(warning('WRITERS_UNKNOWN', { path: this.#options.path }));
     }
     if (isDue) return this.#postpone(file, pending);
     this.#wasPostponed = true;
@@ -152,7 +158,8 @@ export class LastLine {
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
       pending.state = 'incomplete'; // such as an open quote, which a later write may close
-      await this.#warn(`waits until it is complete: ${error.message}`);
+      const { path } = this.#options;
+      await this.#warn(warning('LAST_LINE_INCOMPLETE', { path, reason: error.message }));
     }
     return this.#postpone(file, pending);
   }
@@ -163,14 +170,12 @@ export class LastLine {
     const hasWriter = await this.#writers.have(file);
     if (hasWriter === true) return;
     pending.warnAt = Number.POSITIVE_INFINITY;
-    const outcome =
-      'waits for one, although no process is writing the file; to read it, append a line end, rotate the log or stop the job';
-    await this.#warn(hasWriter === null ? `waits, ${NO_LIST}` : outcome, 'waiting line');
+    const code = hasWriter === null ? 'WRITERS_UNKNOWN' : 'LAST_LINE_WAITS';
+    await this.#warn(warning(code, { path: this.#options.path }), 'waiting line');
   }
 
-  async #warn(outcome: string, subject = 'last line'): Promise<void> {
+  async #warn(message: Warning, subject = 'last line'): Promise<void> {
     const { path, warn } = this.#options;
-    const message = `the last line of ${path} has no line end, and ${outcome}`;
     await warn?.({ topic: `${subject} of ${path}`, message });
   }
 }

@@ -9,8 +9,15 @@
  *   T3  Any later version is sent only if its rows differ. If it cannot be read, the user is warned, and the last
  *       version stays in use until the next interval.
  */
-import { fault, isFault, processEnvironment, reasonOf, type Timer } from '../../core/index.ts';
-import { lookedUpFields } from '../../job/index.ts';
+import {
+  fault,
+  isFault,
+  processEnvironment,
+  reasonOf,
+  type Timer,
+  unlistedWarning,
+} from '../../core/index.ts';
+import { type JobWarning, lookedUpFields } from '../../job/index.ts';
 import { Outage } from '../external/outage.ts';
 import type { Source, SourceOptions, SourceRecords, SourceStep } from '../source.ts';
 import { fileSignature } from './file-signature.ts';
@@ -129,12 +136,16 @@ export class ReloadedTable implements Source {
     const content = await (this.#isAwaited ? this.#readAwaited(first) : this.#readLater(first));
     if (content === null || (!this.#isAwaited && content.digest === sent?.digest))
       return this.#rest();
-    if (content.rows === 0 && (sent?.rows ?? 0) > 0)
-      await this.#warn(`the lookup table ${this.name} has no rows any more, so nothing matches`);
+    if (content.rows === 0 && (sent?.rows ?? 0) > 0) {
+      const message = `the lookup table ${this.name} has no rows any more, so nothing matches`;
+      await this.#warn({ topic: message, message, isNote: true });
+    }
     const { plan, index } = this.#options;
     const missing = missingFields(content.steps, lookedUpFields(plan.spec, index)).join(', ');
-    if (missing !== '')
-      await this.#warn(`no row of ${this.name} has the field ${missing}, so lookup() gives null`);
+    if (missing !== '') {
+      const problem = `no row of ${this.name} has the field ${missing}, so lookup() gives null`;
+      await this.#warn({ topic: problem, message: unlistedWarning(problem) });
+    }
     // Each version gets a count that no logged row has (T1).
     this.#enter({ kind: 'sending', ...content, steps: [...content.steps], count: count + 1 });
   }
@@ -184,10 +195,10 @@ export class ReloadedTable implements Source {
     return readTable({ ...this.#options, env, signal: this.#stop.signal, first, hasRows });
   }
 
-  async #warn(message: string): Promise<void> {
+  async #warn(found: JobWarning): Promise<void> {
     const { log, warn } = this.#options;
-    log.warn(message);
-    await warn?.({ topic: `table ${this.position.count} ${message}`, message });
+    log.warn(found.message);
+    await warn?.({ ...found, topic: `table ${this.position.count} ${found.topic}` });
     this.warnings += 1;
   }
 

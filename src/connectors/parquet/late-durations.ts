@@ -3,7 +3,7 @@
  * then counts its own unit, which is right only while all of them agree. The job's warnings record the units seen so
  * far, so the check holds across restarts.
  */
-import { fault } from '../../core/index.ts';
+import { fault, unlistedWarning } from '../../core/index.ts';
 import { type FieldTypes, readWarnings } from '../../job/index.ts';
 import type { SourceOptions } from '../source.ts';
 import { unconvertedDurations, unitsDiffer } from './folder-types.ts';
@@ -24,7 +24,9 @@ export async function checkLateDurations(
     if (other !== undefined)
       throw fault('PARQUET_UNITS_DIFFER', { source: file, column, found, other });
     if (earlier.includes(found)) continue;
-    const message = `the column '${column}' is ${found} in a later file of ${source.file}, so its integers count that unit; to get durations, read it with typed=True`;
+    const message = unlistedWarning(
+      `the column '${column}' is ${found} in a later file of ${source.file}, so its integers count that unit; to get durations, read it with typed=True`,
+    );
     await warn?.({ topic: prefix + found, message });
   }
 }

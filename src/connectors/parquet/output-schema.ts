@@ -6,8 +6,14 @@
  * Where several files must agree, the caller leaves out the rows that `misfit` names, so a fixed type always holds.
  * The exception is an inferred type that can widen (`wider-types.ts`).
  */
-import { fault, present, truncate } from '../../core/index.ts';
-import { type DataType, formatType, parseType, type SinkSpec } from '../../job/index.ts';
+import { fault, present, truncate, unlistedWarning } from '../../core/index.ts';
+import {
+  type DataType,
+  formatType,
+  type JobWarning,
+  parseType,
+  type SinkSpec,
+} from '../../job/index.ts';
 import { type Field, jsonOf, type Row } from '../types/row.ts';
 import { integerOf, isEmptyCell } from '../types/values.ts';
 import { type ColumnType, columnType, physical } from './column-types.ts';
@@ -165,33 +171,26 @@ export class OutputSchema {
   }
 
   /** What the user should know about the columns, by name. */
-  warnings(): Map<string, string> {
-    const warnings = new Map<string, string>();
+  warnings(): Map<string, JobWarning> {
+    const warnings = new Map<string, JobWarning>();
     for (const { name, type } of this.columns) {
       const { fixed, inference } = this.#column(name);
       if (fixed !== null) continue;
-      const written = `the Parquet column '${name}' was written as`;
-      if (inference.hasWideDecimals) {
-        warnings.set(
-          name,
-          `${written} ${type}, because few readers take decimals of over 38 digits`,
-        );
-      } else if (inference.isMixed) {
-        warnings.set(name, `${written} JSON, because no other type holds all of its values`);
-      } else if (inference.lostType !== null) {
-        warnings.set(
-          name,
-          `${written} ${type}, because not all of its values fit ${inference.lostType.kind}`,
-        );
-      }
+      const note = (how: string): void => {
+        const message = `the Parquet column '${name}' was written as ${how}`;
+        warnings.set(name, { topic: `column ${name}`, message, isNote: true });
+      };
+      if (inference.hasWideDecimals)
+        note(`${type}, because few readers take decimals of over 38 digits`);
+      else if (inference.isMixed) note('JSON, because no other type holds all of its values');
+      else if (inference.lostType !== null)
+        note(`${type}, because not all of its values fit ${inference.lostType.kind}`);
     }
     const named = [...this.#fixed.keys(), ...this.#columns.keys()];
     for (const name of this.#hasRows ? named : []) {
       if (this.#columns.get(name)?.isSeen === true) continue;
-      warnings.set(
-        name,
-        `no result has the field '${name}'; check the names of the sink's columns and types`,
-      );
+      const problem = `no result has the field '${name}'; check the names of the sink's columns and types`;
+      warnings.set(name, { topic: `column ${name}`, message: unlistedWarning(problem) });
     }
     return warnings;
   }

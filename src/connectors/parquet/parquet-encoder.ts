@@ -3,18 +3,14 @@
  * and then for the rows.
  */
 import { present } from '../../core/index.ts';
-import type { SinkSpec } from '../../job/index.ts';
+import type { JobWarning, SinkSpec } from '../../job/index.ts';
 import type { Blocks, Kernels } from './logged-results.ts';
 import { type OutputColumn, OutputSchema, type SchemaSettings } from './output-schema.ts';
 import { SchemaSearch, type SearchOptions } from './schema-search.ts';
 import { writeParquet } from './write-parquet.ts';
 
-export interface ParquetWarning {
-  readonly topic: string;
-  readonly message: string;
-}
-
-const NO_COLUMNS_WARNING = {
+const NO_COLUMNS_NOTE: JobWarning = {
+  isNote: true,
   topic: 'no columns',
   message:
     'the Parquet output has no columns, because no result has any fields, and some tools cannot read such a file; declare the columns with --types (`types` in a job file)',
@@ -23,7 +19,7 @@ const NO_COLUMNS_WARNING = {
 export class ParquetEncoder {
   readonly #sink: SinkSpec & SchemaSettings;
   readonly #kernels: Kernels | undefined;
-  #warnings: ParquetWarning[] = [];
+  #warnings: JobWarning[] = [];
 
   constructor(sink: SinkSpec & SchemaSettings, kernels?: Kernels) {
     this.#sink = sink;
@@ -37,7 +33,7 @@ export class ParquetEncoder {
   }
 
   /** The warnings about the file that was encoded last. */
-  warnings(): ParquetWarning[] {
+  warnings(): JobWarning[] {
     return this.#warnings;
   }
 
@@ -50,8 +46,8 @@ export class ParquetEncoder {
     const schema = present(found, 'a single file takes every row');
     const { columns } = schema;
     this.#warnings = [
-      ...Array.from(schema.warnings(), ([name, message]) => ({ topic: `column ${name}`, message })),
-      ...(columns.length === 0 ? [NO_COLUMNS_WARNING] : []),
+      ...schema.warnings().values(),
+      ...(columns.length === 0 ? [NO_COLUMNS_NOTE] : []),
     ];
     return columns;
   }

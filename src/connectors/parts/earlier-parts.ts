@@ -1,4 +1,5 @@
 /** Judges the parts that earlier runs have stored in the folder of a sink, and finds their Parquet columns. */
+import { warning, warningLine } from '../../core/index.ts';
 import { formatType, type SinkSpec } from '../../job/index.ts';
 import type { CheckContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
@@ -71,8 +72,8 @@ async function earlierColumns(
   noun: string,
   files: readonly StoredFile[],
 ): Promise<OutputColumn[]> {
-  const found = await readColumns(files, (problem) =>
-    context.note(`warning: the new ${noun}s ${problem}`),
+  const found = await readColumns(files, (file, reason) =>
+    context.note(warningLine(warning('PART_UNREADABLE', { noun, file, reason }))),
   );
   // Another writer may have stored the partition columns too.
   const columns = found.filter(({ name }) => !context.spec.partitionBy?.includes(name));

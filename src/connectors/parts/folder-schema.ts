@@ -9,6 +9,7 @@
  *    the columns of all jobs. Each job writes before it lists, so one of any two sees the parts of the other.
  * 3. The first batch of an attempt is always checked, because a crash may have skipped (2).
  */
+import { warning } from '../../core/index.ts';
 import type { JobWarning, SinkSpec } from '../../job/index.ts';
 import type { CheckedContext } from '../connector.ts';
 import type { OutputColumn } from '../parquet/output-schema.ts';
@@ -17,7 +18,7 @@ import type { PartStore, StoredFile } from './part-store.ts';
 import {
   conflictWarning,
   hasGrown,
-  lateColumnsWarning,
+  noteOnLateColumns,
   schemaPartName,
   textColumnWarning,
 } from './schema-part.ts';
@@ -85,7 +86,7 @@ export class FolderSchema {
     const first = isPartitioned ? (await this.#list()).first?.path : '';
     if (first !== undefined) await this.#storeEmptyPart(folderOf(first) + schemaPartName(now), now);
     const [before, after] = [earlier, now].map((columns) => columns.map(({ name }) => name));
-    await this.#warn(lateColumnsWarning({ ...this.#named, isParquet: true }, before, after));
+    await this.#warn(noteOnLateColumns({ ...this.#named, isParquet: true }, before, after));
     await this.#warn(textColumnWarning(this.#named, earlier, now));
   }
 
@@ -127,10 +128,10 @@ export class FolderSchema {
 
   async #columnsOf(files: readonly StoredFile[]): Promise<Columns> {
     const { url, spec } = this.#context;
-    const columns = await readColumns(files, (problem) =>
+    const columns = await readColumns(files, (file, reason) =>
       this.#warn({
         topic: `unreadable part ${url}`,
-        message: `the new ${this.#store.noun}s ${problem}`,
+        message: warning('PART_UNREADABLE', { noun: this.#store.noun, file, reason }),
       }),
     );
     return columns.filter(({ name }) => !spec.partitionBy?.includes(name));
@@ -140,8 +141,8 @@ export class FolderSchema {
     return { url: this.#context.url, noun: this.#store.noun };
   }
 
-  async #warn(warning: JobWarning | null): Promise<void> {
-    if (warning !== null) await this.#context.warn?.(warning);
+  async #warn(found: JobWarning | null): Promise<void> {
+    if (found !== null) await this.#context.warn?.(found);
   }
 }
 

@@ -28,7 +28,7 @@ import { withJsonAsText } from './json-as-text.ts';
 import type { PartOptions } from './part-options.ts';
 import { type PartStore, partStem } from './part-store.ts';
 import { partition, selection, withoutPartitionColumns } from './partitioning.ts';
-import { lateColumnsWarning } from './schema-part.ts';
+import { noteOnLateColumns } from './schema-part.ts';
 
 /** The most rejections of one append. Delivery repeats it without those results, and then gets the next rejections. */
 const REJECTIONS_MAX = 2000;
@@ -218,14 +218,18 @@ export class PartWriter implements Destination {
 
   async #warnOfLateColumns(earlier: readonly string[], now: readonly string[]): Promise<void> {
     const named = { url: this.#context.url, noun: this.#store.noun, isParquet: false };
-    const warning = lateColumnsWarning(named, earlier, now);
+    const warning = noteOnLateColumns(named, earlier, now);
     if (warning !== null) await this.#context.warn?.(warning);
   }
 
   async #warnOfMissing(column: string): Promise<void> {
     const { url } = this.#context;
     const message = `some results lack the partition column '${column}', so they are in the partition for null in ${url}`;
-    await this.#context.warn?.({ topic: `partition column ${url} ${column}`, message });
+    await this.#context.warn?.({
+      topic: `partition column ${url} ${column}`,
+      message,
+      isNote: true,
+    });
   }
 
   /** Logs the columns before a part has them, so that a later attempt cannot choose other types. */

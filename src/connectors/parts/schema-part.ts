@@ -3,6 +3,7 @@
  * never change, so whenever the columns of a Parquet sink grow, it stores a part without rows that has the new
  * schema and sorts before all others.
  */
+import { unlistedWarning } from '../../core/index.ts';
 import { type DataType, formatType, type JobWarning } from '../../job/index.ts';
 import { type OutputColumn, storedType } from '../parquet/output-schema.ts';
 import { digitsOf, leavesOf } from '../parquet/wider-types.ts';
@@ -43,7 +44,7 @@ export function schemaPartName(columns: readonly OutputColumn[]): string {
 }
 
 /** No schema can give a column to parts that lack it, so the user has to know. Null if there is no new one. */
-export function lateColumnsWarning(
+export function noteOnLateColumns(
   { url, noun, isParquet }: Named & { readonly isParquet: boolean },
   earlier: readonly string[],
   now: readonly string[],
@@ -57,7 +58,7 @@ export function lateColumnsWarning(
     ? 'declare its type with --types (`types` in a job file)'
     : 'list all columns with --columns (`columns` in a job file)';
   const message = `the earlier ${noun}s in ${url} lack the new column ${listed}, so DuckDB needs union_by_name=true to read the folder; to give every ${noun} the column, ${remedy}`;
-  return { topic: `late column ${url} ${late[0]}`, message };
+  return { topic: `late column ${url} ${late[0]}`, message, isNote: true };
 }
 
 /** Null unless a column or member that had values has become text or JSON. */
@@ -77,7 +78,9 @@ export function textColumnWarning(
     changes.push(`'${name}' (${before} to ${type})`);
   }
   if (names.length === 0) return null;
-  const message = `columns in ${url} have changed their type: ${changes.join(', ')}; the earlier ${noun}s keep the old one, so readers have to cast; for one type, declare it with --types, and load all input into another folder`;
+  const message = unlistedWarning(
+    `columns in ${url} have changed their type: ${changes.join(', ')}; the earlier ${noun}s keep the old one, so readers have to cast; for one type, declare it with --types, and load all input into another folder`,
+  );
   return { topic: `text column ${url} ${names[0]}`, message };
 }
 
@@ -86,7 +89,9 @@ export function conflictWarning(
   own: OutputColumn,
   other: OutputColumn,
 ): JobWarning {
-  const message = `this job writes the column '${own.name}' to ${url} as ${own.type}, but another job has written it as ${other.type}, so other programs may fail to read it or change its values; declare the same type in both jobs with --types, and load all input into another folder`;
+  const message = unlistedWarning(
+    `this job writes the column '${own.name}' to ${url} as ${own.type}, but another job has written it as ${other.type}, so other programs may fail to read it or change its values; declare the same type in both jobs with --types, and load all input into another folder`,
+  );
   return { topic: `conflicting column ${url} ${own.name}`, message };
 }
 

@@ -56,16 +56,15 @@ function nameOf({ path }: StoredFile): string {
 
 /**
  * The columns of each file, in order. Appending needs no permission to read, so a part that cannot be read is only reported.
- * @param report receives what may happen to the new parts, such as "may get other column types"
  */
 export async function readColumns(
   files: readonly StoredFile[],
-  report: (problem: string) => void | Promise<void>,
+  report: (file: string, reason: string) => void | Promise<void>,
 ): Promise<OutputColumn[]> {
   const read = (file: StoredFile) =>
     columnsOf(file).catch(async (error: unknown) => {
       if (!isUnreadable(error)) throw error;
-      await report(`may get other column types than ${file.shown}: ${error.message}`);
+      await report(file.shown, error.message);
       return [];
     });
   const columns: OutputColumn[] = [];

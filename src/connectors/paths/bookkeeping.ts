@@ -3,6 +3,8 @@
  * underscore, but such a name may also be a user's data, so only the known ones are skipped here. Plain Python has the
  * same list (`operators/rainstorm/hosts/tables.py`).
  */
+import { unlistedWarning, warningLine } from '../../core/index.ts';
+
 const BOOKKEEPING = new RegExp(
   `^(?:${[
     // Hadoop and its S3 committers
@@ -45,5 +47,9 @@ export function noteOnUnderscores(source: string, files: readonly string[]): str
   const odd = paths.filter((path) => /(?:^|\/)_[^=/]*(?:\/|$)/.test(path));
   const isTable = paths.some((path) => /=.*\/|\.parquet$/.test(path));
   if (odd.length === 0 || odd.length === paths.length || !isTable) return null;
-  return `warning: ${source} includes ${odd[0]}, although Spark and pyarrow skip names that start with an underscore; if it is not data, move it or use a pattern that leaves it out`;
+  return warningLine(
+    unlistedWarning(
+      `${source} includes ${odd[0]}, although Spark and pyarrow skip names that start with an underscore; if it is not data, move it or use a pattern that leaves it out`,
+    ),
+  );
 }

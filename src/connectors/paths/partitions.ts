@@ -91,7 +91,7 @@ export function noteOnOmittedColumn(source: string, files: readonly string[]): s
     if (folder === undefined) continue;
     const column = unescaped(folder.slice(0, folder.indexOf('=')));
     const above = file.slice(0, `/${file}`.indexOf(`/${folder}/`)) || './';
-    return `warning: ${source} is a pattern, so its folders do not add the column ${column}; if you need it, read ${above} instead`;
+    return `${source} is a pattern, so its folders do not add the column ${column}; if you need it, read ${above} instead`;
   }
   return null;
 }

@@ -1,5 +1,5 @@
 /** Starts the process of a plug-in, and builds the `Context` that it gets. */
-import { present } from '../../core/index.ts';
+import { present, type Warning, warningLine } from '../../core/index.ts';
 import type { PluginSpec, SinkSpec, SourceSpec } from '../../job/index.ts';
 import type { CheckedContext } from '../connector.ts';
 import { type PluginOptions, withSecrets } from './plugin-options.ts';
@@ -70,7 +70,7 @@ export async function askPlugin(
   context: AnyContext & { note?(text: string): void },
   { kind, key }: { readonly kind: 'check' | 'release'; readonly key?: readonly string[] },
 ): Promise<unknown> {
-  const warn = (message: string): void => context.note?.(`warning: ${message}`);
+  const warn = (message: Warning): void => context.note?.(warningLine(message));
   const { process, request } = await startPlugin(plugin, context, { warn, ...(key && { key }) });
   try {
     return (await process.call({ kind, ...request })).head;

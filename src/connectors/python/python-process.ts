@@ -3,7 +3,7 @@
  * file. It turns the exceptions of that code into the errors of a connector.
  */
 import * as z from 'zod';
-import { type Fault, present, sleep } from '../../core/index.ts';
+import { type Fault, present, sleep, type Warning, warning } from '../../core/index.ts';
 import { type FunctionProcess, ProcessEnded } from '../../operator/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed, fenced, invalid, temporary, unavailable } from '../external/errors.ts';
@@ -26,7 +26,7 @@ export interface ProcessOptions {
   /** Members of every request. */
   readonly common?: object;
   readonly epoch?: number;
-  warn(message: string): Promise<void> | void;
+  warn(message: Warning): Promise<void> | void;
 }
 
 export class PythonProcess {
@@ -54,7 +54,8 @@ export class PythonProcess {
       throw failed(this, error.message, error);
     });
     const { kind, warnings } = answer.parse(frame.head);
-    for (const message of warnings) await this.#options.warn(`${this.url}: ${message}`);
+    for (const message of warnings)
+      await this.#options.warn(warning('CONNECTOR_WARNS', { url: this.url, message }));
     if (kind === 'raised') throw this.#faultOf(raised.parse(frame.head));
     return frame;
   }

@@ -6,7 +6,9 @@
  * 3. The source counts as reachable only once it has said that it is idle. Until then it may be
  *    waiting for a slow server, and not for new records.
  */
+
 import * as z from 'zod';
+import { warning } from '../../core/index.ts';
 import { type FieldTypes, parseType } from '../../job/index.ts';
 import { LINE_BYTES_MAX } from '../../tuples/index.ts';
 import { failed } from '../external/errors.ts';
@@ -155,7 +157,7 @@ export class PythonSource implements Source {
   async finish(): Promise<void> {
     const problem = this.#hasLastCalls ? await this.#process.close(FINISH_MS) : null;
     if (problem === null) return;
-    const message = `${this.name} may not have acknowledged its last records: ${problem}`;
+    const message = warning('LAST_RECORDS_UNACKNOWLEDGED', { source: this.name, problem });
     await this.#task.warn?.({ topic: `last calls of ${this.name}`, message });
   }
 

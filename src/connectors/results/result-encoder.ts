@@ -5,7 +5,8 @@
  * objects instead, and its header and rows are derived here. So tasks need not agree on columns,
  * a cell may have line breaks, and every process derives the same file after any crash.
  */
-import { type JobSpec, type SinkSpec, suggest } from '../../job/index.ts';
+import { unlistedWarning } from '../../core/index.ts';
+import { type JobSpec, type JobWarning, type SinkSpec, suggest } from '../../job/index.ts';
 import { ByteSink, CsvRows, TextCells } from '../../kernels/index.ts';
 import type { Kernels } from '../parquet/logged-results.ts';
 import { ParquetEncoder } from '../parquet/parquet-encoder.ts';
@@ -17,11 +18,8 @@ import { type Chunks, wholeLines } from './whole-lines.ts';
 const FIELDS_SHOWN_MAX = 20;
 const SCRATCH_BYTES_KEPT = 1024 * 1024;
 
-export interface OutputWarning {
-  /** One warning is shown per topic. */
-  readonly topic: string;
-  readonly message: string;
-}
+/** One is shown per topic. */
+export type OutputWarning = JobWarning;
 
 export interface ResultEncoder {
   readonly columns: readonly string[];
@@ -123,7 +121,7 @@ class RecordEncoder implements ResultEncoder {
     const selected = unseenColumns.filter((name) => this.#sink.columns.includes(name));
     return [
       ...selected.map((name) => unseenColumnWarning(name, fields, this.#sink.columns)),
-      ...(width === 0 ? [NO_COLUMNS_WARNING] : []),
+      ...(width === 0 ? [NO_COLUMNS_NOTE] : []),
     ];
   }
 }
@@ -180,11 +178,13 @@ class ParquetFileEncoder extends LineEncoder {
 
 const LINE_BREAK_WARNING = {
   topic: 'line breaks',
-  message:
+  message: unlistedWarning(
     'the CSV output has multi-line text written as a JSON string ("a\\nb"), because the line protocol cannot carry a line break; to keep line breaks, write the last stage with the Python package rainstorm',
+  ),
 };
 
-const NO_COLUMNS_WARNING = {
+const NO_COLUMNS_NOTE: OutputWarning = {
+  isNote: true,
   topic: 'no columns',
   message:
     'the CSV output is empty and has no header, because no result has any fields; to always get a header, list the columns with --columns (`columns:` in a job file)',
@@ -200,6 +200,8 @@ function unseenColumnWarning(
   const more = fields.length > FIELDS_SHOWN_MAX ? ', ...' : '';
   const shown = `${fields.slice(0, FIELDS_SHOWN_MAX).join(', ')}${more}`;
   const hint = meant === null ? '' : `; did you mean '${meant}'?`;
-  const message = `the column '${column}' is empty, because no result so far has that field (their fields are: ${shown})${hint}`;
+  const message = unlistedWarning(
+    `the column '${column}' is empty, because no result so far has that field (their fields are: ${shown})${hint}`,
+  );
   return { topic: `column ${column}`, message };
 }

@@ -5,7 +5,7 @@
  * When the source is followed, files of HyDFS or of a table are added that appear later (`new-files.ts`).
  * Local logs are followed by `log-set.ts`.
  */
-import { isFault, type Timer } from '../../core/index.ts';
+import { isFault, type Timer, unlistedWarning } from '../../core/index.ts';
 import { fileLocation } from '../locations.ts';
 import type { Source, SourceEnd, SourceOptions, SourceStep } from '../source.ts';
 import type { SourceInput } from '../source-input.ts';
@@ -196,7 +196,9 @@ async function reopenFile(options: SourceOptions, file: OpenedFile): Promise<Cur
     if (!isRemoved || !(position.isRead ?? hasOffsetAtSize(options, position))) throw error;
     if (position.isRead === undefined) {
       const { name } = file.files[file.number];
-      const message = `${name} was removed; judging by its size, an earlier release had read all of it, so the job continues with the next file`;
+      const message = unlistedWarning(
+        `${name} was removed; judging by its size, an earlier release had read all of it, so the job continues with the next file`,
+      );
       await options.warn?.({ topic: `removal of ${name}`, message });
     }
     return {

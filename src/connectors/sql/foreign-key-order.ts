@@ -9,6 +9,7 @@
  * If ON UPDATE changes the keys of a child table, no order is right: the child's results may name a row
  * by its key before or after that change. The job then fails.
  */
+import { warning, warningLine } from '../../core/index.ts';
 import { commitGroupOf, type JobPlan, type JobSink, NO_FIELD, sinksOf } from '../../job/index.ts';
 import type { DeliveryBatch } from '../destination.ts';
 import { changeRejected } from '../external/mirror-errors.ts';
@@ -100,7 +101,14 @@ export function warningsOfCascades(job: Pick<JobPlan, 'id' | 'spec'>): string[] 
       if (!isUpdated && !actsOnDelete) continue;
       const change = isUpdated ? 'another key' : 'the key of a row that has just been deleted';
       warnings.add(
-        `warning: ${child.sink.file} has a cascading foreign key, so the job fails if a row of ${id} gets ${change}; to allow that, ${USE_NO_ACTION}`,
+        warningLine(
+          warning('CASCADING_KEY', {
+            url: child.sink.file,
+            parent: id,
+            change,
+            remedy: USE_NO_ACTION,
+          }),
+        ),
       );
     }
   }

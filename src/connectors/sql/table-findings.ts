@@ -33,7 +33,7 @@ export interface TableFindings {
   readonly obstacles?: readonly string[];
   /** Why the job cannot replace the table's rows. */
   readonly deletionProblem?: string;
-  /** What submission has said about the triggers and rules of the table. */
+  /** The triggers and rules of the table that submission has warned of. */
   readonly objectNotes?: readonly string[];
   /** The foreign keys by which a change of another table changes its rows, if it has any. */
   readonly cascades?: readonly ForeignKey[];

@@ -4,7 +4,7 @@
  *
  * The numbers in parentheses refer to the protocol in `table-destination.ts`.
  */
-import { isFault } from '../../core/index.ts';
+import { isFault, unlistedWarning } from '../../core/index.ts';
 import { ALL_ROWS, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { DeliveryBatch, Rejection } from '../destination.ts';
@@ -287,7 +287,9 @@ export class TableWriter {
 
   async #warnOfUnseen(column: string): Promise<void> {
     const { id, url, warn } = this.context;
-    const message = `${url} is created without the column '${column}', because no result so far has that field; check its name in \`columns\``;
+    const message = unlistedWarning(
+      `${url} is created without the column '${column}', because no result so far has that field; check its name in \`columns\``,
+    );
     await warn?.({ topic: `${id} column ${column}`, message });
   }
 

@@ -3,6 +3,7 @@
  *
  * Release 1.0.0 did not look for them. Its jobs keep reading their sources as they began, so they warn.
  */
+import { unlistedWarning, type Warning } from '../../core/index.ts';
 import {
   isTable,
   isTextColumn,
@@ -25,14 +26,16 @@ export function numbersOf({ connector, types = {} }: SinkSpec): string[] {
 }
 
 /** Null unless `sink` may parse a column whose decimal commas the job does not convert. */
-export function unconvertedWarning(spec: JobSpec, sink: SinkSpec): string | null {
+export function unconvertedWarning(spec: JobSpec, sink: SinkSpec): Warning | null {
   const columns = spec.sources.flatMap(unconvertedColumns);
   const mayParse = (name: string): boolean =>
     hasUnknownNumbers(sink) ||
     (sink.types !== undefined && numbersOf(sink).includes(name.toLowerCase()));
   if (!columns.some(mayParse)) return null;
   const problem = `${spec.name} began with release 1.0.0, and converts no decimal commas in ${columns.join(', ')}`;
-  return `${problem}; if ${sink.file} stores such a column as a number, 1.200 becomes 1.2, so remove its rows there (a query does with --replace-rows), and load them again with --restart`;
+  return unlistedWarning(
+    `${problem}; if ${sink.file} stores such a column as a number, 1.200 becomes 1.2, so remove its rows there (a query does with --replace-rows), and load them again with --restart`,
+  );
 }
 
 export function hasUnknownNumbers(sink: SinkSpec): boolean {

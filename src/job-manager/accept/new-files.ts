@@ -6,7 +6,7 @@
  * letters. `earlier-state.ts` passes on its state.
  */
 import { SeenFiles, storeSeen } from '../../connectors/index.ts';
-import { fault } from '../../core/index.ts';
+import { fault, warning, warningLine } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   isUpsert,
@@ -22,8 +22,7 @@ import { inheritLetters } from './earlier-letters.ts';
 import { inheritState } from './earlier-state.ts';
 import { countsAsRead, loadedBy, seenBy } from './seen-by.ts';
 
-const READS_ALL_FILES =
-  'warning: this run reads all files, because again=new-files in COPY or to() does not apply to an output with keep=last; to read only new files, name the output with -o';
+const READS_ALL_FILES = warningLine(warning('READS_ALL_FILES', {}));
 
 interface NewRun {
   readonly id: string;

@@ -12,7 +12,7 @@
  * 4. So does any edit after a version has switched only some of its tables.
  * 5. A job that has produced nothing starts over instead of being refused, as after a slip in its script.
  */
-import { type Fault, fault } from '../../core/index.ts';
+import { type Fault, fault, warning, warningLine } from '../../core/index.ts';
 import { isResting } from '../../leader/index.ts';
 import { isFollowed } from '../results/open-results.ts';
 import type { Permissions } from './command.ts';
@@ -97,8 +97,10 @@ function decideAttach(
   if (facts.scripts === undefined) return { kind: 'inspect', topic: 'scripts' };
   if (facts.edit === undefined) return { kind: 'inspect', topic: 'edit' };
   const { edited } = facts.scripts;
-  const warning = `warning: the job keeps running the old version of ${edited.join(', ')}; switch to the new one with \`${command}\``;
-  const notes = edited.length > 0 ? [warning] : [];
+  const note = warningLine(
+    warning('EDIT_NOT_APPLIED_YET', { scripts: edited.join(', '), command }),
+  );
+  const notes = edited.length > 0 ? [note] : [];
   return { kind: 'continue', code: null, isRebuiltNext: false, notes };
 }
 

@@ -11,7 +11,7 @@
  * 3. Edited steps count as they do for any other command (`old-rows.ts`).
  */
 import { sharedTargets } from '../../connectors/index.ts';
-import { type Fault, fault, present } from '../../core/index.ts';
+import { type Fault, fault, present, warning, warningLine } from '../../core/index.ts';
 import { type JobPlan, type JobSpec, sinkSpecs } from '../../job/index.ts';
 import { listed } from '../runs/obstacles.ts';
 import { findingsOf } from '../runs/row-holders.ts';
@@ -52,7 +52,7 @@ export function decideRestore(facts: Facts, permissions: Permissions, start: Sta
 }
 
 function warningOf({ change, isElsewhere }: Difference): string[] {
-  return isElsewhere ? [`warning: ${change}; make sure that it has ended`] : [];
+  return isElsewhere ? [warningLine(warning('SAVED_JOB_ELSEWHERE', { change }))] : [];
 }
 
 /** Refuses each table that another job has taken over since the savepoint (1). */

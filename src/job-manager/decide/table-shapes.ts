@@ -5,7 +5,7 @@
  * must fit the results. If a view uses a column that has to go or change its type, a new version is refused, and so
  * is a followed view, whose readers would get nulls. Any other job gets a warning, since earlier releases ran it.
  */
-import { type Fault, fault } from '../../core/index.ts';
+import { type Fault, fault, unlistedWarning, warningLine } from '../../core/index.ts';
 import { isUpsert, type JobSpec, ownsRows, sinkSpecs, withSinks } from '../../job/index.ts';
 import { findingsOf, isAppendedTo } from '../runs/row-holders.ts';
 
@@ -26,7 +26,7 @@ export function fitTables(spec: JobSpec): {
     for (const problem of refusals) obstacles.push(fault('CONNECTOR_FAILED', { url, problem }));
     for (const problem of isReplaced ? viewProblems : []) {
       if (spec.replaces === undefined && sink.view === undefined)
-        warnings.push(`warning: in ${url}, ${problem}`);
+        warnings.push(warningLine(unlistedWarning(`in ${url}, ${problem}`)));
       else obstacles.push(fault('TABLE_MISFIT', { url, problem }));
     }
     if (isReplaced && misfit?.reshapedTo) return { ...sink, reshapedTo: misfit.reshapedTo };

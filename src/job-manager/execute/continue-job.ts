@@ -6,7 +6,7 @@
  */
 import type { Submitted } from '../../api/index.ts';
 import type { JobRecord } from '../../control/index.ts';
-import { present } from '../../core/index.ts';
+import { present, warningLine } from '../../core/index.ts';
 import { planJob } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
 import type { Context } from '../decide/command.ts';
@@ -102,7 +102,7 @@ async function resume(
   const atWork = !isResting(view.state);
   const notes = [...(await notesOnGrowth(fs, plan)), ...codeNotes];
   if (!atWork && known.record(job).draining)
-    notes.push(`warning: ${name} was being stopped, so it reads no more input, and then ends`);
+    notes.push(`${name} was being stopped, so it reads no more input, and then ends`);
   else if (!atWork)
     notes.push(...(await reloadChangedTables(options, known.planOf(job), known.record(job))));
   const from = await resumePoints(fs, plan, known.record(job).tasks);
@@ -111,6 +111,6 @@ async function resume(
   else if (!hasResumedForRetry) await leader.resume(job);
   // A crash just after this job's submission may have left the previous run behind, with its replication slot.
   const warnings = view.isPending ? [] : await forgetOthers(options, name, job);
-  notes.unshift(...warnings.map((text) => `warning: ${text}`));
+  notes.unshift(...warnings.map(warningLine));
   return { kind: 'resumed', job, from, atWork, ...(notes.length > 0 && { notes }) };
 }

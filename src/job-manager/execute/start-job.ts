@@ -11,7 +11,14 @@ import { copyFile } from 'node:fs/promises';
 import type { Submitted } from '../../api/index.ts';
 import { canRebuildFrom, locateSink, startsWithSnapshot } from '../../connectors/index.ts';
 import { isLive } from '../../control/index.ts';
-import { failpoint, fault, present, reasonOf } from '../../core/index.ts';
+import {
+  failpoint,
+  fault,
+  present,
+  reasonOf,
+  type Warning,
+  warningLine,
+} from '../../core/index.ts';
 import {
   isPipe,
   type JobPlan,
@@ -77,7 +84,7 @@ export async function startJob(
   if (old !== null) failpoint('version.submitted');
   // Earlier runs are forgotten only now, so that a crash loses nothing.
   const forgetting = old ? versions.forgetObsolete(old.view) : forgetOthers(options, spec.name, id);
-  warnings.push(...(await forgetting).map((text) => `warning: ${text}`));
+  warnings.push(...(await forgetting).map(warningLine));
   const notes = old
     ? [...plan.notes, ...notesOnVersion(old.plan, job), ...warnings]
     : [...warnings, ...plan.notes, ...notesOnOldNodes(leader.nodes(), spec)];
@@ -106,7 +113,7 @@ async function makeRoom(
   }
   for (const rival of rivals) {
     await cancelJob(options, rival);
-    for (const text of await options.versions.forget(rival)) warnings.push(`warning: ${text}`);
+    for (const text of await options.versions.forget(rival)) warnings.push(warningLine(text));
   }
   if (earlier !== null) {
     await options.versions.discard(earlier.view.job, STARTED_OVER);
@@ -126,8 +133,8 @@ export async function forgetOthers(
   { known, versions }: ExecuteOptions,
   name: string,
   job: string,
-): Promise<string[]> {
-  const warnings: string[] = [];
+): Promise<Warning[]> {
+  const warnings: Warning[] = [];
   for (const view of known.named(name))
     if (view.job !== job && !isLive(view.state)) warnings.push(...(await versions.forget(view)));
   return warnings;

@@ -2,7 +2,9 @@
  * Recognizes a run with `again: new-files` whose loaded files have all been removed. It has nothing to do, and could not
  * start either, because formats and columns come from the files. In a first run, an empty folder is still a mistake.
  */
+
 import { isEmptyLocalSet } from '../../connectors/index.ts';
+import { warning, warningLine } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { JobSpec } from '../../job/index.ts';
 import { skipsSeenFiles } from '../accept/new-files.ts';
@@ -33,7 +35,7 @@ export async function findEmptiedLoad(
   const { spec } = await openJob(command.id, definition, options);
   if (!skipsSeenFiles(spec, definition)) return null;
   if ((await emptiedSources(spec, fs)) !== emptied) return null;
-  return { job: newest.job, notes: [`warning: there are no files in ${emptied}`] };
+  return { job: newest.job, notes: [warningLine(warning('NO_INPUT_FILES', { sources: emptied }))] };
 }
 
 /** Lists the sources other than lookup tables, if none of them has a file. */

@@ -16,7 +16,15 @@
 import { chmod, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
 import type { PackagedFile, PackageManifest } from '../../api/index.ts';
-import { fault, isFault, type Random, randomId, reasonOf } from '../../core/index.ts';
+import {
+  fault,
+  isFault,
+  type Random,
+  randomId,
+  reasonOf,
+  type Warning,
+  warning,
+} from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobPlan, writtenStage } from '../../job/index.ts';
 import {
@@ -58,7 +66,7 @@ export class PackagedOperators implements JobOperators {
   /** The folder of each fetched package, by job id and manifest digest. */
   readonly #fetched = new Map<string, Promise<string>>();
   /** For each script whose dependencies could not be installed, the warning that says why (O4). */
-  readonly #uninstalled = new Map<string, string>();
+  readonly #uninstalled = new Map<string, Warning>();
   readonly #emptied: Promise<void>;
 
   constructor(options: PackagedOperatorsOptions) {
@@ -118,8 +126,8 @@ export class PackagedOperators implements JobOperators {
     const commandEnv = { ...command.env };
     const omitted = python?.omitted ?? [];
     if (omitted.length > 0) commandEnv.RAINSTORM_OMITTED = JSON.stringify([folder, omitted]);
-    const warning = this.#uninstalled.get(script ?? '');
-    if (warning !== undefined) commandEnv.RAINSTORM_UNINSTALLED = warning;
+    const uninstalled = this.#uninstalled.get(script ?? '');
+    if (uninstalled !== undefined) commandEnv.RAINSTORM_UNINSTALLED = uninstalled;
     return { ...command, env: commandEnv, isBrought: true };
   }
 
@@ -155,7 +163,7 @@ export class PackagedOperators implements JobOperators {
     } catch (error) {
       const isRequired = root === null || isDeclaredProject(root) || hasScriptBlock(script);
       if (isRequired || !isFault(error, 'DEPENDENCIES_FAILED')) throw error;
-      this.#uninstalled.set(script, `the job has only the node's own packages: ${reasonOf(error)}`);
+      this.#uninstalled.set(script, warning('PACKAGES_NOT_INSTALLED', { reason: reasonOf(error) }));
       return environments.host;
     }
   }

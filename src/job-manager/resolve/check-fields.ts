@@ -12,7 +12,7 @@
  *    fail.
  */
 import type { ConnectorHost } from '../../connectors/index.ts';
-import { fault, truncate } from '../../core/index.ts';
+import { fault, truncate, unlistedWarning, warningLine } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type FieldRef,
@@ -108,7 +108,11 @@ async function absentFields(
   const shown = truncate(first.first ?? '', SHOWN_CHARS_MAX);
   return absent.map((field) => {
     const name = typeof field === 'number' ? `column ${field} (counted from 0)` : `'${field}'`;
-    return `warning: ${stage} uses ${name}, which none of the first records has; the first record is ${shown}`;
+    return warningLine(
+      unlistedWarning(
+        `${stage} uses ${name}, which none of the first records has; the first record is ${shown}`,
+      ),
+    );
   });
 }
 

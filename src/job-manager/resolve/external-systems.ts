@@ -6,7 +6,7 @@
  *    longer resume. A failure to do so is reported, and does not stop the command.
  */
 import { boundReader, boundSink, type ConnectorHost, release } from '../../connectors/index.ts';
-import { type Clock, processEnvironment, silentLog } from '../../core/index.ts';
+import { type Clock, processEnvironment, silentLog, type Warning } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   allSinksOf,
@@ -86,7 +86,7 @@ export async function releaseJob(
   job: Job,
   what: 'sources' | 'server views' | 'sinks' | 'all',
   host: ConnectorHost,
-): Promise<string[]> {
+): Promise<Warning[]> {
   const hasSources = what === 'sources' || what === 'all';
   const hasSinks = what === 'sinks' || what === 'all';
   const sources = job.spec.sources.map(({ isServerView }, i) =>

@@ -15,7 +15,7 @@ import {
   withPartitionColumns,
   withSharedCommits,
 } from '../../connectors/index.ts';
-import type { Clock } from '../../core/index.ts';
+import { type Clock, receivedWarning, warningLine } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   checkStorable,
@@ -251,7 +251,11 @@ async function compileQueries(draft: Draft & Resolving): Promise<Partial<Draft>>
   const { spec, skipped } = await withQueries(draft.spec, job, options);
   const warnings = (spec.queries ?? []).flatMap(({ plan }) => plan?.warnings ?? []);
   const notes = (spec.queries ?? []).flatMap(({ plan }) => plan?.notes ?? []);
-  return { spec, skipped, notes: [...warnings.map((text) => `warning: ${text}`), ...notes] };
+  return {
+    spec,
+    skipped,
+    notes: [...warnings.map((text) => warningLine(receivedWarning(text))), ...notes],
+  };
 }
 
 function partitionQueries({ spec, job, facts, clock, input }: Draft & Resolving): Change {

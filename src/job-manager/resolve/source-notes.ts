@@ -2,7 +2,7 @@
  * Words the notes that tell the user how a source is read, and warns where that is probably not what was
  * meant: for example, if a CSV file with semicolons is read as plain lines.
  */
-import { truncate } from '../../core/index.ts';
+import { truncate, unlistedWarning, warningLine } from '../../core/index.ts';
 import { isPipe, type SourceSpec } from '../../job/index.ts';
 import { delimiterOf, isWholeUtf8, QuotedBreaks } from '../../records/index.ts';
 import type { SourceSample } from './source-sample.ts';
@@ -50,7 +50,11 @@ export async function noteOnRawLines(
   if (isUndecoded) doubts.push('its text is not UTF-8');
   if (doubts.length === 0) return usesColumns ? noteOnWords(source, sample, encoding) : null;
   const remedy = isCsv ? '`format: csv`' : '`encoding`';
-  return `warning: ${nameOf(source)} is read line by line, but ${doubts.join(' and ')}; set ${remedy} on the source to read it correctly`;
+  return warningLine(
+    unlistedWarning(
+      `${nameOf(source)} is read line by line, but ${doubts.join(' and ')}; set ${remedy} on the source to read it correctly`,
+    ),
+  );
 }
 
 /** In lines without commas, column 0 is the whole line, although the user may expect the first word. */
@@ -63,7 +67,7 @@ async function noteOnWords(
   const lines = Buffer.from(text).toString().split(LINE_ENDS);
   const first = lines.find((line) => SEVERAL_WORDS.test(line));
   if (first === undefined || lines.some((line) => line.includes(','))) return null;
-  return `warning: the lines of ${nameOf(source)} have no commas, so column 0 is the whole line, such as ${quotedLine(first)}; to group by the first word, add an upstream stage that makes it the key`;
+  return `the lines of ${nameOf(source)} have no commas, so column 0 is the whole line, such as ${quotedLine(first)}; to group by the first word, add an upstream stage that makes it the key`;
 }
 
 /** Describes the features of CSV in a source that splitting at newlines and commas would get wrong. */

@@ -6,7 +6,9 @@
  * restores their types by column name (`connectors/types/row.ts`). Some types are *ambiguous*: once a step
  * has made a new record, base64 text may no longer be bytes, and an integer may no longer be a duration.
  */
+
 import { mapLeaves, unambiguous } from '../../connectors/index.ts';
+import { unlistedWarning, warningLine } from '../../core/index.ts';
 import {
   type DataType,
   DECIMAL_DIGITS_MAX,
@@ -174,5 +176,9 @@ function noteOnAmbiguous(
     );
   if (names.length === 0) return null;
   const listed = [...new Set(names)].map((name) => `'${name}'`).join(', ');
-  return `warning: the steps get the bytes or durations in ${listed} as base64 text or integers, which a new output column stores as such; to keep their types, read the source with typed=True`;
+  return warningLine(
+    unlistedWarning(
+      `the steps get the bytes or durations in ${listed} as base64 text or integers, which a new output column stores as such; to keep their types, read the source with typed=True`,
+    ),
+  );
 }

@@ -28,7 +28,7 @@ export async function notesOnGrowth(fs: FileSystem, plan: JobPlan): Promise<stri
       await input.close();
     }
     notes.push(
-      `warning: ${file} has grown since this job started, and the new lines are not read; run with --restart to read the whole file`,
+      `${file} has grown since this job started, and the new lines are not read; run with --restart to read the whole file`,
     );
   }
   return notes;

@@ -1,5 +1,5 @@
 import type { ControlLog } from '../../control/index.ts';
-import type { Clock } from '../../core/index.ts';
+import type { Clock, Warning } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { allSinksOf, exportedFileName, type JobPlan } from '../../job/index.ts';
 import { endedAtSavepoint, type JobView } from '../../leader/index.ts';
@@ -20,7 +20,7 @@ export async function forgetJob(
   options: ForgetOptions,
   plan: JobPlan,
   view: JobView,
-): Promise<string[]> {
+): Promise<Warning[]> {
   const { control, fs } = options;
   const { job } = view;
   const warnings = await releaseJob(

@@ -19,8 +19,10 @@
  * V6  An edit from now on replaces the earlier versions too, because the user has chosen to keep their results.
  * V7  Scripts that differ only in the addresses and credentials of their URLs give the same results, so they get no warning.
  */
+
 import { normalize } from 'node:path';
 import { hasMovableEndpoints } from '../../connectors/index.ts';
+import { unlistedWarning, warningLine } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   canonicalJson,
@@ -75,7 +77,11 @@ export async function noteOnScripts(
   const have = changed.length === 1 ? 'has' : 'have';
   const names = changed.map(normalize).join(', ');
   const advice = restartAdvice(plan);
-  return `warning: ${names} ${have} changed since this job started, so the results so far come from the old version${advice}`;
+  return warningLine(
+    unlistedWarning(
+      `${names} ${have} changed since this job started, so the results so far come from the old version${advice}`,
+    ),
+  );
 }
 
 /** Records the present scripts without their addresses. Returns what gives any version such digests (V7). */

@@ -331,7 +331,7 @@ export class Restore {
       `restored the savepoint that was taken of job ${origin} at ${takenAt}`,
     ];
     for (const [i, { file }] of this.saved.spec.sources.entries()) {
-      if (!this.#origins.includes(i)) notes.push(`warning: the job no longer reads ${file}`);
+      if (!this.#origins.includes(i)) notes.push(`the job no longer reads ${file}`);
     }
     for (const [i, { file }] of this.#job.spec.sources.entries()) {
       if (this.#origins[i] < 0) notes.push(`${file} is new, and is read from its beginning`);
@@ -339,7 +339,7 @@ export class Restore {
     if (isFinal) return notes;
     return [
       ...notes,
-      `warning: that job was not stopped at the savepoint; any results that it has written since will be produced again`,
+      'that job was not stopped at the savepoint; any results that it has written since will be produced again',
     ];
   }
 }

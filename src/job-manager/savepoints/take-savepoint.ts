@@ -20,7 +20,17 @@ import { isDeepStrictEqual } from 'node:util';
 import type { TakenSavepoint } from '../../api/index.ts';
 import { locateSink, savepointTerms } from '../../connectors/index.ts';
 import { type JobRecord, taskKey } from '../../control/index.ts';
-import { type Clock, closingAfter, fault, type Random, randomId, sleep } from '../../core/index.ts';
+import {
+  type Clock,
+  closingAfter,
+  fault,
+  type Random,
+  randomId,
+  sleep,
+  unlistedWarning,
+  warning,
+  warningLine,
+} from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   deadLettersFileName,
@@ -316,16 +326,20 @@ class SavepointWriter {
         'server views',
         connectorHost(this.#options, plan.id),
       );
-      notes.push(...problems.map((problem) => `warning: ${problem}`));
+      notes.push(...problems.map(warningLine));
     }
     // On a cluster, a job is suspended only if it had failed, or an earlier release has left it so.
     if (plan.spec.names === 'hydfs' && this.#record.state === 'suspended')
-      notes.push('warning: the job is suspended; repeat its `rainstorm run` command to resume it');
+      notes.push(warningLine(warning('JOB_STAYS_SUSPENDED', {})));
     const open = await this.#options.letters.countOpen(plan.id);
     if (open > 0) {
       const subject = open === 1 ? '1 dead letter is' : `${open} dead letters are`;
       notes.push(
-        `warning: ${subject} not in the savepoint; the job's dead letters are removed when another job of its name starts here, so export them with \`rainstorm fs cat ${deadLettersFileName(plan.id)}\``,
+        warningLine(
+          unlistedWarning(
+            `${subject} not in the savepoint; the job's dead letters are removed when another job of its name starts here, so export them with \`rainstorm fs cat ${deadLettersFileName(plan.id)}\``,
+          ),
+        ),
       );
     }
     return { job: plan.id, name: plan.spec.name, file, isFinal, notes };

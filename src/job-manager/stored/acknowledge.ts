@@ -18,7 +18,7 @@ import {
   type SourcePosition,
   startsAtAcknowledged,
 } from '../../connectors/index.ts';
-import { failpoint, present, reasonOf } from '../../core/index.ts';
+import { failpoint, present, reasonOf, warning } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { isUpsert, type JobPlan, sinksOf, tasksOf } from '../../job/index.ts';
 import { hadOnlyFailed, type JobView, jobCause } from '../../leader/index.ts';
@@ -139,7 +139,7 @@ async function warn({ fs, plan }: RestingJob, failures: readonly Failure[]): Pro
   const warnings = failures.map(({ source, error }) => {
     const { id } = present(boundSource(plan, source), 'only a connector acknowledges');
     const next = startsAtAcknowledged(plan, source) ? '; the next run tries that first' : '';
-    const message = `the results are complete, but the source's position was not committed: ${reasonOf(error)}${next}`;
+    const message = warning('POSITION_NOT_COMMITTED', { reason: reasonOf(error), next });
     return { topic: `${id} acknowledgement`, message };
   });
   await storeWarnings(fs, plan.id, warnings);

@@ -4,7 +4,9 @@
  * Unlike a stream, such a table must always be complete. So it is read whole even with `again: new-files`,
  * and in a long-running job it is *reloaded*: read again on each update, or at the interval of `reload=`.
  */
+
 import { canReread, readInputList } from '../../connectors/index.ts';
+import { unlistedWarning, warningLine } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   isPipe,
@@ -105,7 +107,11 @@ export function warningsOfFixedTables(stored: JobSpec, spec: JobSpec, streams: S
       (table.isEndless
         ? 'the job was started without that ability; move it to a new job with a savepoint'
         : 'a job over bounded input reads it once; start the job with reload= on the join');
-    return `warning: the lookup table ${nameOf(spec, table)} cannot be reloaded and keeps its rows: ${why}`;
+    return warningLine(
+      unlistedWarning(
+        `the lookup table ${nameOf(spec, table)} cannot be reloaded and keeps its rows: ${why}`,
+      ),
+    );
   });
 }
 

@@ -7,7 +7,7 @@
  * has its own event-time watermark.
  */
 import { isDivisible, isExternal, withPlugins } from '../../connectors/index.ts';
-import type { Clock } from '../../core/index.ts';
+import { type Clock, warning, warningLine } from '../../core/index.ts';
 import {
   isPipe,
   type JobSpec,
@@ -210,9 +210,7 @@ function warningsOfTotals(spec: JobSpec, { written, streams }: DescribedJob): st
     for (const { name, inputs = [], total } of stream?.steps ?? []) {
       if (!inputs.some((input) => endless.has(input))) continue;
       if (total === true) {
-        warnings.push(
-          `warning: ${name} emits its totals only when its input ends, and a followed source ends only with \`rainstorm stop\`; for results while the job runs, use emit='each', emit='10s' or a window, and end a table's URL with ?keep=last&keyBy=KEY to keep only the latest total of each key`,
-        );
+        warnings.push(warningLine(warning('TOTALS_AWAIT_STOP', { name })));
       } else {
         endless.add(name);
       }

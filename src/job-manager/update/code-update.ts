@@ -15,7 +15,14 @@
 import type { UpdateRequest } from '../../api/index.ts';
 import { withoutAccess } from '../../connectors/index.ts';
 import { type ControlLog, type JobRecord, taskKey } from '../../control/index.ts';
-import { failpoint, fault, type Random, silentLog } from '../../core/index.ts';
+import {
+  failpoint,
+  fault,
+  type Random,
+  silentLog,
+  unlistedWarning,
+  warningLine,
+} from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   canonicalJson,
@@ -320,7 +327,11 @@ async function notesOnState(
     if (!replays) {
       if (logsState && part === undefined) {
         notes.add(
-          `warning: an earlier release started this job, so a changed key or window in ${name} cannot be detected`,
+          warningLine(
+            unlistedWarning(
+              `an earlier release started this job, so a changed key or window in ${name} cannot be detected`,
+            ),
+          ),
         );
       }
       continue;

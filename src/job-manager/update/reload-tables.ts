@@ -4,7 +4,7 @@
  */
 import { causeOf, checkSource, readTable, type TablePosition } from '../../connectors/index.ts';
 import { type JobRecord, taskKey } from '../../control/index.ts';
-import { fault, isFault, silentLog } from '../../core/index.ts';
+import { fault, isFault, silentLog, unlistedWarning, warningLine } from '../../core/index.ts';
 import type { JobPlan, JobSpec } from '../../job/index.ts';
 import { KernelPool } from '../../kernels/index.ts';
 import type { Leader } from '../../leader/index.ts';
@@ -60,7 +60,7 @@ export async function reloadChangedTables(
       notes.push(`the lookup table ${sources[index].file} is read again`);
     } catch (error) {
       if (!isFault(error, 'TABLE_NOT_RELOADED')) throw error;
-      return [`warning: ${error.message}`];
+      return [warningLine(unlistedWarning(error.message))];
     }
   }
   if (notes.length > 0)

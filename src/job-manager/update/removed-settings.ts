@@ -6,7 +6,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type ConnectorHost, hasLiteralObject } from '../../connectors/index.ts';
-import { Fault } from '../../core/index.ts';
+import { Fault, unlistedWarning, warningLine } from '../../core/index.ts';
 import { decimalPlace, type SourceSpec } from '../../job/index.ts';
 import { detectCsv } from '../../records/index.ts';
 import { type SampledJob, SourceSample } from '../resolve/source-sample.ts';
@@ -43,7 +43,11 @@ export async function judgeRemoval(
     return { kind: 'removed', clause: `its URL needs "${option}" to be read as before` };
   } catch (error) {
     if (!(error instanceof Fault) || error.domain === 'internal') throw error;
-    const warning = `warning: ${stored.file} cannot be examined (${error.code}), so the job keeps reading it as with "${option}"; add that to the URL to confirm it, or use --restart if you have removed it`;
+    const warning = warningLine(
+      unlistedWarning(
+        `${stored.file} cannot be examined (${error.code}), so the job keeps reading it as with "${option}"; add that to the URL to confirm it, or use --restart if you have removed it`,
+      ),
+    );
     return { kind: 'unknown', warning };
   }
 }

@@ -18,7 +18,16 @@
 
 import type { PackageManifest } from '../../api/index.ts';
 import { isLive } from '../../control/index.ts';
-import { failpoint, isFault, type Logger, reasonOf, type Timer } from '../../core/index.ts';
+import {
+  failpoint,
+  isFault,
+  type Logger,
+  reasonOf,
+  type Timer,
+  unlistedWarning,
+  type Warning,
+  warning,
+} from '../../core/index.ts';
 import type { JobPlan, JobSpec } from '../../job/index.ts';
 import {
   discarded,
@@ -71,7 +80,7 @@ export interface Widening {
 interface StopTarget {
   readonly view: JobView;
   readonly mode: StopMode;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly Warning[];
 }
 
 export class VersionKeeper {
@@ -136,11 +145,11 @@ export class VersionKeeper {
   }
 
   /** Forgets the jobs that a new version of `old` has made obsolete. Returns warnings. */
-  async forgetObsolete(old: JobView): Promise<string[]> {
+  async forgetObsolete(old: JobView): Promise<Warning[]> {
     const { known } = this.#options;
     // The new version stays, and so does the one before it, which a command may still be watching.
     const obsolete = known.pending(old.job).slice(0, -2);
-    const warnings: string[] = [];
+    const warnings: Warning[] = [];
     for (const view of [...obsolete, ...known.named(old.name).filter(wasReplaced)])
       warnings.push(...(await this.forget(view)));
     return warnings;
@@ -159,10 +168,10 @@ export class VersionKeeper {
   }
 
   /** Forgets a job that has ended, and first its versions, which would otherwise stand for it. Returns warnings. */
-  async forget(view: JobView): Promise<string[]> {
+  async forget(view: JobView): Promise<Warning[]> {
     const { known } = this.#options;
     await this.discard(view.job, discarded('its job was removed'));
-    const warnings: string[] = [];
+    const warnings: Warning[] = [];
     for (const ended of [...known.pending(view.job), view]) {
       warnings.push(...(await forgetJob(this.#options, known.planOf(ended.job), ended)));
       this.#released.delete(ended.job);
@@ -210,16 +219,17 @@ export class VersionKeeper {
   }
 
   /** Warns of each table to which a discarded version of `old` has sent its first transaction. */
-  async #lostTables(old: JobView): Promise<string[]> {
+  async #lostTables(old: JobView): Promise<Warning[]> {
     const { fs, known } = this.#options;
     const urls = new Set<string>();
     for (const { job } of known.pending(old.job)) {
       const { yes = [], maybe = [] } = await switchedTables(fs, known.planOf(job));
       for (const url of [...yes, ...maybe]) urls.add(url);
     }
-    return [...urls].map(
-      (url) =>
+    return [...urls].map((url) =>
+      unlistedWarning(
         `${url} may hold the results of a new version that ended during its switch; run the job again to recompute them`,
+      ),
     );
   }
 
@@ -304,11 +314,11 @@ export class VersionKeeper {
     const inheritsReplacing = await hasUnusedOverwrite(fs, plan);
     await widen({ ...request, inheritsReplacing }).catch((error: unknown) => {
       if (!isFault(error) || error.code === 'CONTROL_UNAVAILABLE') throw error;
-      return this.#warn(failed.name, `the query was not rebuilt: ${error.message}`);
+      return this.#warn(failed.name, warning('QUERY_NOT_REBUILT', { reason: error.message }));
     });
   }
 
-  #warn(name: string, message: string): Promise<void> {
+  #warn(name: string, message: Warning): Promise<void> {
     const { fs, known, log } = this.#options;
     log.warn(message, { name });
     return storeWarnings(fs, known.find(name).job, [{ topic: message, message }]);

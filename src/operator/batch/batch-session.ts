@@ -8,7 +8,7 @@
  *
  * `protocol.ts` documents the public members, and `batch-protocol.ts` states the rules B1 to B5.
  */
-import { assert, reasonOf } from '../../core/index.ts';
+import { assert, reasonOf, receivedWarning } from '../../core/index.ts';
 import type { BatchTags } from '../batch-tags.ts';
 import type { Exit } from '../operator-process.ts';
 import type {
@@ -324,7 +324,7 @@ export class BatchSession implements ProtocolSession {
     if (texts > 0) named.push(['texts', texts]);
     if (unmatched === true) named.push(['unmatched', 1]);
     for (const [topic, text] of Object.entries(warnings))
-      named.push(['warnings', 1, { topic, message: text }]);
+      named.push(['warnings', 1, { topic, message: receivedWarning(text) }]);
     for (const [topic, text] of Object.entries(notes))
       named.push(['warnings', 1, { topic, message: text, isNote: true }]);
     return named;

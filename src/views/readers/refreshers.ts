@@ -82,22 +82,22 @@ export async function readCode(catalog: Catalog): Promise<DatabaseCode> {
   };
 }
 
-/** One warning for each piece of code that refreshes, or may refresh, one of the `switched` views. */
-export function refreshWarnings(
+/** One note for each piece of code that refreshes, or may refresh, one of the `switched` views. */
+export function notesOnRefreshers(
   { code, views, unreadJobs }: DatabaseCode,
   switched: readonly RelationName[],
 ): string[] {
-  const warnings: string[] = [];
+  const notes: string[] = [];
   for (const refresher of code) {
     const action = actionOf(refresher.text, switched, views);
     if (action === null) continue;
     const users = usersOf(refresher, code).map((title) => `the ${title}`);
     const alsoFailing = users.length === 0 ? '' : `, and with it ${users.join(', ')}`;
-    warnings.push(`the ${refresher.title} ${action}${alsoFailing}; first remove that REFRESH`);
+    notes.push(`the ${refresher.title} ${action}${alsoFailing}; first remove that REFRESH`);
   }
   if (unreadJobs !== null)
-    warnings.push(`pg_cron may have a job that refreshes a view; look in ${unreadJobs}`);
-  return warnings;
+    notes.push(`pg_cron may have a job that refreshes a view; look in ${unreadJobs}`);
+  return notes;
 }
 
 function actionOf(

@@ -18,23 +18,23 @@ export function switchSql(views: readonly SwitchFacts[]): string {
 }
 
 /** What the switch cannot carry over. `kept` has the OIDs of all switched views. */
-export function switchWarnings(
+export function notesOnSwitch(
   views: readonly SwitchFacts[],
   kept: ReadonlySet<number | null>,
 ): string[] {
-  const warnings: string[] = [];
+  const notes: string[] = [];
   for (const { view, definition, dependents, retyped } of views) {
     for (const dependent of dependents) {
       if (dependent.rebinding !== null || kept.has(dependent.view)) continue;
-      warnings.push(
+      notes.push(
         `the ${dependent.name} will keep using ${definition}; create it again after the switch`,
       );
     }
     if (retyped.length === 0) continue;
     const problem = `readers of ${view.table} will get another type or collation for ${retyped.join(', ')}`;
-    warnings.push(`${problem}; to keep them, run the job with --refresh server`);
+    notes.push(`${problem}; to keep them, run the job with --refresh server`);
   }
-  return warnings;
+  return notes;
 }
 
 /** Why the undo could not drop the reader view of one of these switched views; null if it can. */

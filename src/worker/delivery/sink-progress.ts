@@ -16,7 +16,7 @@ import {
   OutputDriver,
   TRANSACTION_BYTES_MAX,
 } from '../../connectors/index.ts';
-import { failpoint } from '../../core/index.ts';
+import { failpoint, warning } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobSink, type JobWarning, outputFileName } from '../../job/index.ts';
 import { storeWarnings } from '../tasks/store-warnings.ts';
@@ -156,6 +156,6 @@ function partialTransactionWarning(url: string, { heldBytes }: BatchLimits): Job
     heldBytes === undefined
       ? `its results exceed ${most}, the job ended in it, or the sink refused it as one request`
       : 'the job ended in it';
-  const message = `${url} has received only a part of a source transaction at once, because ${why}`;
+  const message = warning('PARTIAL_TRANSACTION', { url, why });
   return { topic: `partial transaction ${url}`, message };
 }

@@ -8,7 +8,7 @@
  * 4. Create a *port*, the sending end of a channel, for each consumer task.
  */
 import { acknowledgingSources, openSource, type Source } from '../../connectors/index.ts';
-import { failpoint, spareBytes } from '../../core/index.ts';
+import { failpoint, spareBytes, warning } from '../../core/index.ts';
 import type { FileWriter } from '../../hydfs/index.ts';
 import {
   bundledStageOf,
@@ -211,7 +211,7 @@ async function claimStage(
     return events.progressed();
   }
   const { name } = stageSpecOf(plan, stage);
-  const message = `the first task of ${name} still gets all records, because a step keeps state in its own variables`;
+  const message = warning('ONE_READER', { name });
   await storeWarnings(fs, plan.id, [{ topic: `one reader ${name}`, message }]);
   events.warned();
 }
@@ -238,7 +238,7 @@ async function openSourceAt(
   const attemptEnd = new AbortController();
   const { signal } = attemptEnd;
   events.own(() => attemptEnd.abort());
-  const warn = (warning: JobWarning) => storeWarnings(fs, plan.id, [warning]).then(warned);
+  const warn = (found: JobWarning) => storeWarnings(fs, plan.id, [found]).then(warned);
   const outages = new SourceOutages(context, { warn, failed: arrived });
   const source = await openSource({
     plan,

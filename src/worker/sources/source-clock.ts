@@ -22,7 +22,7 @@
  *       time of the stop.
  */
 import { findEnd, type Source, type SourceEnd, type SourceStep } from '../../connectors/index.ts';
-import { type Fault, reasonOf } from '../../core/index.ts';
+import { type Fault, reasonOf, type Warning, warning } from '../../core/index.ts';
 import {
   isAwaitedTable,
   type JobSpec,
@@ -74,7 +74,7 @@ export class SourceOutages {
   readonly #context: TaskContext;
   readonly #events: OutageEvents;
   /** The warnings to store at the first outage. */
-  readonly #warnings: string[];
+  readonly #warnings: Warning[];
 
   constructor(context: TaskContext, events: OutageEvents) {
     const { spec } = context.plan;
@@ -83,10 +83,10 @@ export class SourceOutages {
     this.#context = context;
     this.#events = events;
     this.isAwaited = readers.some(({ source, stage }) => isAwaitedTable(spec, source, stage));
-    const meanwhile = `while ${spec.sources[index].file} is unavailable, and until its backlog has been read`;
-    this.#warnings = this.isAwaited ? [`rows wait for lookup() ${meanwhile}`] : [];
+    const { file } = spec.sources[index];
+    this.#warnings = this.isAwaited ? [warning('LOOKUP_WAITS', { file })] : [];
     if (readers.some(({ stage }) => hasClock(spec, stage)))
-      this.#warnings.push(`now() stands still ${meanwhile}`);
+      this.#warnings.push(warning('CLOCK_STANDS_STILL', { file }));
   }
 
   /** Wraps `TaskContext.waitsFor`: the source reports an outage, or with null its end. */

@@ -191,7 +191,7 @@ kafkaTest(
     t.regex(refused.stderr, /offsets 1 to 2 of partition 0 were deleted before they were read/);
     t.regex(
       await readUntil('skip', 2, { onGap: 'skip' }),
-      /warning: the job has skipped a gap in .*: offsets 1 to 2 of partition 0 were deleted/,
+      /the job has skipped a gap in .*: offsets 1 to 2 of partition 0 were deleted/,
     );
     t.deepEqual(place.lines('skip.txt'), ['0', '3']);
     await place.done(t, ['stop', 'skip']);

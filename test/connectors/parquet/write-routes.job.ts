@@ -158,7 +158,11 @@ async function compare(
   const what = `${reported(runs[0].types)} up to ${runs.at(-1)?.lines.at(-1)?.slice(0, 200)}`;
   t.true(expected.equals(await buffer(encoder.file(log))), what);
   const warnings = encoder.warnings().map(({ message }) => message);
-  t.deepEqual(warnings, [...schema.warnings().values()], what);
+  t.deepEqual(
+    warnings,
+    Array.from(schema.warnings().values(), ({ message }) => message),
+    what,
+  );
 }
 
 const cycle = (values: readonly string[], length: number): string[] =>

@@ -230,7 +230,10 @@ function inferred(
     new OutputSchema({ ...SINK, ...sink }, earlier),
   ];
   for (const line of lines) schema.add(reader.read(Buffer.from(line), JSON.stringify(types)));
-  return [...schema.columns.map(({ type }) => type), ...schema.warnings().values()];
+  return [
+    ...schema.columns.map(({ type }) => type),
+    ...Array.from(schema.warnings().values(), ({ message }) => message),
+  ];
 }
 
 test("a field keeps its source column's type only where its value proves it", (t) => {

@@ -17,7 +17,7 @@ async function shownTypes(archive: MemoryArchive) {
   const files = [];
   for await (const file of archive.list()) files.push(file);
   const [first] = files.sort((a, b) => (a.path < b.path ? -1 : 1));
-  const columns = await readColumns([first], (problem) => Promise.reject(new Error(problem)));
+  const columns = await readColumns([first], (_file, reason) => Promise.reject(new Error(reason)));
   return Object.fromEntries(columns.map(({ name, type }) => [name, type]));
 }
 

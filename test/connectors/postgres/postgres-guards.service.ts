@@ -11,7 +11,7 @@ import {
   replicationObstacle,
 } from '../../../src/connectors/postgres/refresh/change-feed.ts';
 import {
-  advanceWarning,
+  advanceBug,
   isWorthRestart,
   mayNameStandby,
   SlotConfirmer,
@@ -94,9 +94,9 @@ test('a setting matches by a star or by the name, in any case', (t) => {
 
 test('a server that advances slots unsafely is named, with the release that fixes it', (t) => {
   for (const version of [130_021, 140_018, 150_013, 160_009, 170_005, 180_000])
-    t.is(advanceWarning(version), null);
-  for (const version of [130_020, 140_017, 150_012, 170_004]) t.not(advanceWarning(version), null);
-  t.regex(String(advanceWarning(160_008)?.message), /in PostgreSQL 16\.8, .* to 16\.9 or later/);
+    t.is(advanceBug(version), null);
+  for (const version of [130_020, 140_017, 150_012, 170_004]) t.not(advanceBug(version), null);
+  t.deepEqual(advanceBug(160_008), { version: '16.8', fixed: '16.9' });
 });
 
 test('a transaction that keeps the log anyway causes only a few restarts', (t) => {
@@ -215,7 +215,8 @@ serialTest('an old server gets a warning where the slot must advance with SQL', 
   const facts = { names: '*', version: '150012', oldest: '1', next: '1' };
   const session = { query: async () => [facts] } as never;
   for (const lsn of [10n, 20n]) await confirmer.confirm(session, lsn);
-  t.deepEqual(warnings, [advanceWarning(150_012)?.message]);
+  t.is(warnings.length, 1);
+  t.regex(warnings[0], /in PostgreSQL 15\.12, .* to 15\.13 or later/);
 });
 
 serialTest('no position is sent while a commit before it waits for another standby', async (t) => {

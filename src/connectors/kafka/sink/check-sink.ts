@@ -1,4 +1,5 @@
 /** What submission checks of a sink: its settings, its topics, and what the job may do at the broker. */
+import { type Warning, warningLine } from '../../../core/index.ts';
 import type { SinkSpec } from '../../../job/index.ts';
 import type { CheckContext, Endpoint } from '../../connector.ts';
 import { failed, invalid } from '../../external/errors.ts';
@@ -59,14 +60,14 @@ function problemOfMessages({ options, spec }: Sink): string | null {
 export async function checkSink(context: Context, cluster: Cluster): Promise<CheckedSink> {
   const topics = await checkedTopics(context, cluster);
   const [topic] = topics;
-  const warnings: (string | null)[] = [];
+  const warnings: (Warning | null)[] = [];
   if (context.options.transactions !== false) {
     warnings.push(...(await checkTransactions(context, cluster, topics)));
   }
   const isUnreadable = warnings.some((warning) => warning !== null);
   const schemaIds = await checkSchemas(context, topic.name);
   warnings.push(await warningOfPlainKeys(context, topic.name));
-  for (const warning of warnings) if (warning !== null) context.note(`warning: ${warning}`);
+  for (const warning of warnings) if (warning !== null) context.note(warningLine(warning));
   const checked = { cluster: cluster.known, schemaIds, ...(isUnreadable && { isUnreadable }) };
   if (!(context.spec.apply || context.spec.isMaintained)) return checked;
   // A truncation reads the topic. Reading all of it here could take too long, so any message counts as a key.
@@ -90,7 +91,7 @@ async function checkTransactions(
   context: Context,
   cluster: Cluster,
   topics: readonly Topic[],
-): Promise<(string | null)[]> {
+): Promise<(Warning | null)[]> {
   // Only a transaction shows whether the job may write. Its own id must not fence a running attempt.
   const producer = await Producer.start(cluster, `${transactionalId(context)}-check`);
   const progress = context.options.progressTopic ?? DEFAULT_PROGRESS_TOPIC;

@@ -5,7 +5,7 @@
  * uses no fetch quota, so it is asked first. The marker itself is read if an older transaction of another producer
  * hides the answer, or if the outcome matters. That needs Read, which a sink may lack.
  */
-import { sleep } from '../../../core/index.ts';
+import { sleep, type Warning, warning } from '../../../core/index.ts';
 import { failed, temporary } from '../../external/errors.ts';
 import type { Cluster, Topic } from '../client/cluster.ts';
 import { hasCode } from '../client/failures.ts';
@@ -24,7 +24,7 @@ export type Outcome = 'commit' | 'abort' | 'open' | 'denied' | 'deleted';
 export type Spans = ReadonlyMap<number, Span>;
 
 /** What to tell the user if the sink may not read `topic`; otherwise null. */
-export async function warningWithoutRead(cluster: Cluster, topic: Topic): Promise<string | null> {
+export async function warningWithoutRead(cluster: Cluster, topic: Topic): Promise<Warning | null> {
   try {
     await checkRead(
       cluster,
@@ -34,7 +34,7 @@ export async function warningWithoutRead(cluster: Cluster, topic: Topic): Promis
     return null;
   } catch (error) {
     if (!hasCode(error, 'TOPIC_AUTHORIZATION_FAILED')) throw error;
-    return `the job may not read the topic ${topic.name}, so it cannot always detect results that a broker outage has lost; grant Read on it`;
+    return warning('TOPIC_UNREADABLE', { topic: topic.name });
   }
 }
 

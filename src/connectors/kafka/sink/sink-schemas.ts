@@ -1,5 +1,5 @@
 /** The schemas with which a sink encodes keys and values: the latest versions of its topic's subjects at submission. */
-import { isFault, reasonOf } from '../../../core/index.ts';
+import { isFault, reasonOf, unlistedWarning, type Warning } from '../../../core/index.ts';
 import { failed } from '../../external/errors.ts';
 import { AvroSchema } from '../../schemas/avro-schema.ts';
 import type { DataSchema } from '../../schemas/data-schema.ts';
@@ -47,14 +47,16 @@ export async function checkSchemas(context: Context, topic: string): Promise<Sch
 }
 
 /** Consumers that use the registry cannot read plain keys. An explicit `keyFormat` is the user's decision. */
-export async function warningOfPlainKeys(context: Context, topic: string): Promise<string | null> {
+export async function warningOfPlainKeys(context: Context, topic: string): Promise<Warning | null> {
   const { options } = context;
   if (options.keyFormat !== undefined || formatsOf(options, 'text').value !== 'schema') return null;
   const subject = `${topic}-key`;
   const latest = await new SchemaRegistry(context).latest(subject, { isOptional: true });
   if (latest === null) return null;
   const remedy = latest.format === null ? '' : `to ${latest.format} to use its schema, or `;
-  return `the registry has the subject ${subject}, but keys are written as plain text; set keyFormat ${remedy}to text to keep them plain`;
+  return unlistedWarning(
+    `the registry has the subject ${subject}, but keys are written as plain text; set keyFormat ${remedy}to text to keep them plain`,
+  );
 }
 
 export async function loadSchemas(context: Context, ids: SchemaIds): Promise<Schemas> {

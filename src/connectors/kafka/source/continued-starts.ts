@@ -26,7 +26,7 @@ export async function continuedStarts(
   if (options.start !== 'group' || !isSameSource) return checked;
 
   const gaps = new Gaps(context, {
-    warn: async ({ message }) => context.note(`warning: ${message}`),
+    warn: async ({ message }) => context.note(message),
   });
   const now = startsOf(context);
   const reached = new Map<string, readonly number[]>();

@@ -17,7 +17,7 @@ export class Gaps {
   readonly #context: SourceContext;
   readonly #warn: SourceOptions['warn'];
 
-  /** A running job passes its task, which stores a warning for each skipped gap. */
+  /** A running job passes its task, which stores a note for each skipped gap. */
   constructor(context: SourceContext, { warn }: Pick<SourceOptions, 'warn'> = {}) {
     this.#context = context;
     this.#warn = warn;
@@ -58,7 +58,7 @@ export class Gaps {
     const { url, log } = this.#context;
     log.warn('skipped a gap in a Kafka topic', { url, gap });
     const message = `the job has skipped a gap in ${url}: ${gap}`;
-    await this.#warn?.({ topic: message, message });
+    await this.#warn?.({ topic: message, message, isNote: true });
   }
 }
 

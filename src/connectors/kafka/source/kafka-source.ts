@@ -8,7 +8,7 @@
  *
  * If the task has `readers`, they fetch the partitions that have a backlog (`lent-partitions.ts`).
  */
-import { present } from '../../../core/index.ts';
+import { present, warning } from '../../../core/index.ts';
 import { isReadAsUpserts, lastRecordWins, needsKeyOrder } from '../../../job/index.ts';
 import { ByteSink } from '../../../kernels/index.ts';
 import type {
@@ -339,7 +339,7 @@ export class KafkaSource implements Source {
     const subject = `the message with the key ${shownKey(message)} at offset ${message.offset} of partition ${queue.index}`;
     await this.#task.warn?.({
       topic: `waiting keys of ${this.name}`,
-      message: `${this.name}: the job waits for an open transaction in partition ${other.index}, which withholds an older version of ${subject}; commit or abort that transaction`,
+      message: warning('OPEN_TRANSACTION', { source: this.name, partition: other.index, subject }),
     });
   }
 

@@ -9,7 +9,7 @@
  *   missing from an intact log                                compacted: a warning, since any later read misses it too
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { crc32 } from '../../../core/index.ts';
+import { crc32, warning } from '../../../core/index.ts';
 import { ByteSink } from '../../../kernels/index.ts';
 import { addOffset, type OffsetRun } from '../../../tuples/index.ts';
 import { temporary } from '../../external/errors.ts';
@@ -152,7 +152,12 @@ export class KafkaRangeReader implements RangeReader {
         await this.#gaps.pass(`offsets ${lost[0]} to ${lost.at(-1)} of ${place} ${cause} ${when}`);
         continue;
       }
-      const message = `compaction removed ${lost.length} of the messages at offsets ${needed[0]} to ${needed.at(-1)} of ${place} ${when}`;
+      const message = warning('COMPACTED_BEFORE_REREAD', {
+        count: lost.length,
+        first: needed[0],
+        last: needed[needed.length - 1],
+        place,
+      });
       await this.#task.warn?.({ topic: message, message });
     }
     return this.#parts(`${range.topic}/${range.index}`, needed, lines);

@@ -1,4 +1,5 @@
 /** Fixes at submission where a source starts and, unless it is followed, where it ends. */
+import { warning, warningLine } from '../../../core/index.ts';
 import type { SourceSpec } from '../../../job/index.ts';
 import type { CheckContext } from '../../connector.ts';
 import { failed, invalid } from '../../external/errors.ts';
@@ -104,7 +105,7 @@ export async function checkSource(context: Context, cluster: Cluster): Promise<C
   if (topics.length === 0) {
     const problem = `no topic matches ${pattern}, which is a glob pattern and not a regular expression`;
     if (!context.spec.follow) throw failed(context, `${problem}; check it, and the permissions`);
-    context.note(`warning: ${problem}; the job waits for one`);
+    context.note(warningLine(warning('NO_TOPIC_YET', { pattern })));
   }
   const checked = await checkTopics(context, cluster, topics);
   return {
@@ -161,7 +162,7 @@ export async function withinEnds(
   context: Context,
   { name, starts, ends }: { name: string; starts: readonly number[]; ends: readonly number[] },
 ): Promise<number[]> {
-  const warn = async ({ message }: { message: string }) => context.note(`warning: ${message}`);
+  const warn = async ({ message }: { message: string }) => context.note(message);
   for (const [index, start] of starts.entries()) {
     if (start <= ends[index]) continue;
     await new Gaps(context, { warn }).pass(

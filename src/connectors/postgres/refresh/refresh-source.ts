@@ -5,7 +5,7 @@
  * Being a source gives the cycle a node, an epoch and retries after an outage. It keeps no position,
  * because each start refreshes every view whole.
  */
-import { reasonOf, sleep } from '../../../core/index.ts';
+import { reasonOf, sleep, unlistedWarning } from '../../../core/index.ts';
 import { namedFreshness, readFreshness } from '../../../job/index.ts';
 import { type Publication, Refresher } from '../../../views/index.ts';
 import { asRetryable } from '../../external/errors.ts';
@@ -125,7 +125,9 @@ export class RefreshSource implements Source {
       await Promise.race([this.#running, this.#refresher.catchUp()]);
     } catch (error) {
       if (this.#closed.signal.aborted || asRetryable(error) === null) throw error;
-      const message = `the last refresh before the stop has failed, so tables may lack the latest changes: ${reasonOf(error)}`;
+      const message = unlistedWarning(
+        `the last refresh before the stop has failed, so tables may lack the latest changes: ${reasonOf(error)}`,
+      );
       await this.#members[0].task.warn?.({ topic: message, message });
     }
   }

@@ -1,4 +1,5 @@
 /** What a running job tells the user about the views that the server computes. */
+import { warning } from '../../../core/index.ts';
 import { readWiderTypes } from '../../../job/index.ts';
 import type { RefreshOptions, ServerView } from '../../../views/index.ts';
 import type { SourceOptions } from '../../source.ts';
@@ -15,8 +16,8 @@ export function staleWarner(task: Pick<SourceOptions, 'warn'>): RefreshOptions['
     if (problem === null || known.includes(problem) || known.length >= WARNINGS_PER_VIEW_MAX)
       return;
     warned.set(target, [...known, problem]);
-    const { view, table } = target;
-    const message = `${table.schema}.${table.table} is stale, and keeps its last rows until the view ${view.schema}.${view.table} can be refreshed again: ${problem}`;
+    const [view, table] = [target.view, target.table].map((name) => `${name.schema}.${name.table}`);
+    const message = warning('VIEW_STALE', { table, view, problem });
     await task.warn?.({ topic: message, message });
   };
 }
@@ -33,7 +34,7 @@ export async function warnOfMovedViews(
     const isRedefined = request.table === path.split('?')[0];
     const hasFailed = request.columns.some(([name]) => name === path);
     if (!server?.reason || !(isRedefined || hasFailed)) continue;
-    const message = `the view ${schema}.${name} is now refreshed by the server, because the engine cannot maintain it: ${server.reason}`;
+    const message = warning('VIEW_MOVED_TO_SERVER', { schema, name, reason: server.reason });
     await task.warn?.({ topic: message, message });
   }
 }

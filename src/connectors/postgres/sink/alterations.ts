@@ -10,7 +10,7 @@
  *    changed. It then runs at the row that needs it.
  * 3. The job warns if a reader with an older snapshot may still see wrong rows after a rewrite.
  */
-import { present } from '../../../core/index.ts';
+import { present, warning } from '../../../core/index.ts';
 import type { ConnectorContext } from '../../connector.ts';
 import { BeginAgain, type EarlyAlterations } from '../../sql/sql-table.ts';
 import { quoteTable, type TableName } from '../client/address.ts';
@@ -136,7 +136,7 @@ export class Alterations implements EarlyAlterations {
 
   async #warn(effect: string): Promise<void> {
     const { id, url, warn } = this.#context;
-    const message = `${url} is rewritten for a new column type, so a REPEATABLE READ transaction that began earlier ${effect}`;
+    const message = warning('TABLE_REWRITTEN', { url, effect });
     await warn?.({ topic: `${id} rewritten ${effect}`, message });
   }
 }

@@ -7,7 +7,7 @@
  * and given the key, columns and types of the new results.
  */
 
-import { present } from '../../../core/index.ts';
+import { present, warning, warningLine } from '../../../core/index.ts';
 import type { FieldTypes, SinkSpec } from '../../../job/index.ts';
 import { findDefinition, tableProblem } from '../../../views/index.ts';
 import type { CheckContext } from '../../connector.ts';
@@ -205,9 +205,7 @@ async function noteUnlogged(
   const outcome = (await mayKeepMarker(connection, schema))
     ? 'the job then fails'
     : `the job cannot notice that without CREATE on the schema ${schema}`;
-  context.note(
-    `warning: ${context.url} is unlogged, so a crash of the server empties it, and ${outcome}; to keep the results, use ALTER TABLE ... SET LOGGED`,
-  );
+  context.note(warningLine(warning('TABLE_UNLOGGED', { url: context.url, outcome })));
 }
 
 /** All findings about an existing table, except those about its rows. */
@@ -323,8 +321,7 @@ async function withNewTypes(
     const problem = `the column '${name}' must get the type ${viewTypes?.get(name) ?? type}, but ${user} uses it`;
     if (user === null) changed.push([name, type]);
     // `viewTypeProblems` refuses the old type if it would change a value.
-    else if (viewTypes)
-      context.note(`warning: in ${url}, ${problem}; drop that, and rebuild the job`);
+    else if (viewTypes) context.note(warningLine(warning('COLUMN_TYPE_IN_USE', { url, problem })));
     else viewProblems.push(`${problem}; drop that, or cast the result to the column's type`);
   }
   if (changed.length === 0) return { ...findings, viewProblems };

@@ -74,12 +74,13 @@ export function publicationProblem({ unidentified }: TableObjects): string | nul
 }
 
 /** What an ordinary load tells the user (1). */
+/** Names the triggers and rules that may change or skip results. */
 export function objectNotes(objects: TableObjects): string[] {
   const triggers = objects.triggers.filter(({ isBeforeRow }) => isBeforeRow);
   const rules = objects.rules.filter(({ isAlways }) => !isAlways);
   return [
-    ...triggers.map(({ name }) => `the trigger ${name} may change or skip results`),
-    ...rules.map(({ name }) => `the rule ${name} may change or skip results`),
+    ...triggers.map(({ name }) => `the trigger ${name}`),
+    ...rules.map(({ name }) => `the rule ${name}`),
   ];
 }
 

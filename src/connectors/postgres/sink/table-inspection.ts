@@ -5,6 +5,7 @@
  * `object-problems.ts` judges the objects. An obstacle, such as a trigger that overwrites a mirrored
  * column, stops the job. A note is only a warning.
  */
+import { warning, warningLine } from '../../../core/index.ts';
 import type { SinkSpec } from '../../../job/index.ts';
 import type { CheckContext, ConnectorContext } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
@@ -50,7 +51,8 @@ export async function inspectAtSubmission(
   const published = writing.isExact ? publicationProblem(objects) : null;
   if (published !== null) obstacles.push(published);
   const notes = writing.isExact ? [] : objectNotes(objects);
-  for (const note of notes) context.note(`warning: in ${context.url}, ${note}`);
+  for (const object of notes)
+    context.note(warningLine(warning('OBJECT_ACTS_ON_ROWS', { url: context.url, object })));
   const undeletable =
     obstacles.length === 0 ? await whyUndeletable(context, connection, table, objects) : null;
   return {
@@ -74,10 +76,11 @@ export async function inspectWhileRunning(
   const [problem] = objectProblems(objects, writing);
   if (problem !== undefined) throw failed(context, `${problem}; then run the job again`);
   if (writing.isExact) return;
-  for (const note of objectNotes(objects)) {
+  for (const object of objectNotes(objects)) {
     // The user has seen these at submission.
-    if (context.checked?.objectNotes?.includes(note)) continue;
-    await context.warn?.({ topic: `${context.id} ${note}`, message: `in ${context.url}, ${note}` });
+    if (context.checked?.objectNotes?.includes(object)) continue;
+    const message = warning('OBJECT_ACTS_ON_ROWS', { url: context.url, object });
+    await context.warn?.({ topic: `${context.id} ${object}`, message });
   }
 }
 

@@ -9,6 +9,7 @@
  * tuple here. If the job cannot do without what is missing, it fails, or the record becomes a dead
  * letter. A *mirror* is a sink that keeps a copy of the table.
  */
+import { warning } from '../../../core/index.ts';
 import type { FieldTypes } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
 import { portableTypesOf } from '../client/catalog.ts';
@@ -108,7 +109,11 @@ export class ChangeRecords {
     if (!this.#context.options.envelope) return;
     await this.table.warn({
       topic: `identity ${partition.relation}`,
-      message: `the partition ${partition.name} has another replica identity than the table, so \`before\` has only ${keys.join(', ')} for its rows; run ALTER TABLE ... REPLICA IDENTITY on the partition too`,
+      message: warning('PARTITION_HAS_OTHER_IDENTITY', {
+        url: this.#context.url,
+        partition: partition.name,
+        columns: keys.join(', '),
+      }),
     });
   }
 
@@ -236,7 +241,11 @@ export class ChangeRecords {
     // An upsert would overwrite the stored values with null.
     if (onlyUpserts && mirrors === 'none') return { line, rejection: problem };
     if (this.#context.options.onGap === 'skip') {
-      await this.table.warn({ topic: 'large values', message: problem });
+      await this.table.warn({
+        topic: 'large values',
+        message: `${this.#context.url}: ${problem}`,
+        isNote: true,
+      });
       return { line };
     }
     const remedy = `${problem}. To take such records as they are, add onGap=skip to the URL`;

@@ -3,6 +3,7 @@
  * settings, the kind of table, the user's privileges and the publication. The job creates its own
  * publication unless the user names one.
  */
+import { warning, warningLine } from '../../../core/index.ts';
 import { failed } from '../../external/errors.ts';
 import { holds, type TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
@@ -136,7 +137,5 @@ async function checkNewPartitions(
   if (identity === 'primary key') return;
   const problem = `${table.table} has no primary key, so a new partition has no usable replica identity, and publishing it makes UPDATE and DELETE fail`;
   if (identity === null) throw failed(context, `${problem}; add a primary key`);
-  context.note(
-    `warning: ${problem}; set each partition's identity in the transaction that creates it`,
-  );
+  context.note(warningLine(warning('PARTITION_NEEDS_IDENTITY', { table: table.table })));
 }

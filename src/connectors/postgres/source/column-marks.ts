@@ -6,7 +6,6 @@
  * They are compared with the present catalog, but only for the columns that the job reads.
  */
 import { createHash } from 'node:crypto';
-import type { JobWarning } from '../../../job/index.ts';
 import type { FieldState, TableState } from './table-state.ts';
 
 /**
@@ -51,7 +50,7 @@ export function changedColumns(
   before: ColumnMarks | undefined,
   { fields }: TableState,
   read: ReadColumns,
-): JobWarning | null {
+): { readonly topic: string; readonly message: string } | null {
   if (before === undefined) return null;
   const column = redefinedColumn(before, fields, read);
   if (column !== null) {

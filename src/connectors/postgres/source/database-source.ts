@@ -14,6 +14,7 @@
  * and readers see all of it as one transaction. `migration-gap.ts` has the rule for `lookup()`.
  */
 
+import { present, warning } from '../../../core/index.ts';
 import type { FileWriter } from '../../../hydfs/index.ts';
 import type { GroupMember } from '../../connector.ts';
 import { OpenAgain } from '../../external/errors.ts';
@@ -239,7 +240,8 @@ export class DatabaseSource implements Source {
     if (stale.length === 0)
       return stream.isRestartDue ? this.#reopenAt(position) : stream.take(most);
     for (const table of stale) {
-      const message = `${table.staleness(position)}, so the table is copied again`;
+      const cause = present(table.staleness(position), 'the table is stale');
+      const message = warning('TABLE_COPIED_AGAIN', { url: table.context.url, cause });
       await table.warn({ topic: message, message });
     }
     // The source drops its slot only if no table needs it.

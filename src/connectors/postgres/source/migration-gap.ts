@@ -66,8 +66,11 @@ export class MigrationGap {
     const noun = count === 1 ? 'row' : 'rows';
     const rows = `${count} ${noun} of ${namesOf(this.#streams)} from around the migration`;
     const choice = this.#declaredChoice(rows);
-    const message = `as declared, lookup() shows the ${choice} values to ${rows}`;
-    for (const table of this.#lookedUp) await table.warn({ topic: `gap ${copied.lsn}`, message });
+    const shown = `as declared, lookup() shows the ${choice} values to ${rows}`;
+    for (const table of this.#lookedUp) {
+      const message = `${table.context.url}: ${shown}`;
+      await table.warn({ topic: `gap ${copied.lsn}`, message, isNote: true });
+    }
     if (choice === 'new') return copy;
     return { ...this.#from, copied: { ...copied, deferred: copy } };
   }

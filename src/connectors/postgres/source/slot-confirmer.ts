@@ -17,6 +17,7 @@
  *    then restarts its stream too, if that is likely to free enough of the log.
  * 5. Older servers have a bug in advancing a slot with SQL. There, (3) gets a warning, and (4) is left out.
  */
+import { warning } from '../../../core/index.ts';
 import type { JobWarning } from '../../../job/index.ts';
 import type { Connection, Replication } from '../client/connection.ts';
 import type { PostgresContext } from '../client/connection-options.ts';
@@ -58,16 +59,12 @@ export function mayNameStandby(setting: string, applicationName: string): boolea
   return setting.includes('*') || setting.toLowerCase().includes(quoted.toLowerCase());
 }
 
-/** The warning for a server with this `server_version_num`; null if it can advance a slot with SQL safely (5). */
-export function advanceWarning(version: number): JobWarning | null {
+/** The release with this `server_version_num`, and the one with the fix; null if it can advance a slot with SQL safely (5). */
+export function advanceBug(version: number): { version: string; fixed: string } | null {
   const [major, minor] = [Math.floor(version / 10_000), version % 10_000];
   const fixed = FIXED_MINOR_VERSIONS[major] ?? 0;
   if (minor >= fixed) return null;
-  const cause =
-    'synchronous_standby_names matches the job, which therefore advances its slot with SQL';
-  const risk = `in PostgreSQL ${major}.${minor}, that can let VACUUM remove catalog rows that decoding still needs`;
-  const remedy = `upgrade the server to ${major}.${fixed} or later, or list your standbys by name`;
-  return { topic: 'slot advance', message: `${cause}; ${risk}; ${remedy}` };
+  return { version: `${major}.${minor}`, fixed: `${major}.${fixed}` };
 }
 
 /**
@@ -120,7 +117,7 @@ export class SlotConfirmer {
     const { connection, applicationName } = this.#replication;
     const [{ names, version }] = await connection.query(STANDBY_FACTS);
     const isMatched = mayNameStandby(names, applicationName);
-    if (!isMatched && (names === '' || advanceWarning(Number(version)) !== null)) return;
+    if (!isMatched && (names === '' || advanceBug(Number(version)) !== null)) return;
     const target = `'${formatLsn(lsn)}'::pg_lsn`;
     const sql = `SELECT pg_replication_slot_advance(slot_name, ${target}) FROM pg_replication_slots
       WHERE slot_name = '${this.#options.slot}' AND ${target} - confirmed_flush_lsn >= ${isMatched ? 1 : SEGMENT_BYTES}`;
@@ -158,7 +155,7 @@ export class SlotConfirmer {
       this.#pending = newest;
     } else {
       this.#pending = pending;
-      const mayAdvance = advanceWarning(Number(version)) === null;
+      const mayAdvance = advanceBug(Number(version)) === null;
       if (mayAdvance && (await this.#freesLog(session, lsn))) this.#planRestart();
       else this.#restartAt = null;
     }
@@ -179,10 +176,11 @@ export class SlotConfirmer {
   }
 
   async #warnOfVersion(version: number): Promise<void> {
-    const warning = advanceWarning(version);
-    if (warning === null || this.#hasWarned) return;
+    const bug = advanceBug(version);
+    if (bug === null || this.#hasWarned) return;
     this.#hasWarned = true;
-    await this.#options.warn(warning);
+    const message = warning('SLOT_ADVANCE_UNSAFE', { url: this.#context.url, ...bug });
+    await this.#options.warn({ topic: 'slot advance', message });
   }
 
   /** The second update withdraws the position (1). */

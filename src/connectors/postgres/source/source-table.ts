@@ -6,6 +6,7 @@
  * to one table is its *share*. A *mirror* is a sink that keeps a copy of the table.
  */
 
+import { unlistedWarning } from '../../../core/index.ts';
 import {
   type FieldTypes,
   type JobSpec,
@@ -122,14 +123,16 @@ export class SourceTable {
    */
   async checkGap({ topic, message, actions }: UnreportedChange): Promise<void> {
     const { context, downstream } = this;
-    if (actions.length === 0) return this.warn({ topic, message });
+    const located = `${context.url}: ${message}`;
+    if (actions.length === 0) return this.warn({ topic, message: unlistedWarning(located) });
     // A job that only passes rows on has given each one as it was at that time.
     if (COLUMN_TOPICS.includes(topic) && !downstream.holdsRows) return;
     if (neededAmong(this.plan, this.#task.index, context.options, actions).length === 0) return;
     const queryHoldsRows = downstream.queriedColumns !== null && !downstream.hasOnlyInsertReaders;
     if (queryHoldsRows && CERTAIN_TOPICS.includes(topic))
       throw failed(context, `${message}, so a query would keep outdated rows; ${START_OVER}`);
-    if (context.options.onGap === 'skip') return this.warn({ topic, message });
+    if (context.options.onGap === 'skip')
+      return this.warn({ topic, message: located, isNote: true });
     const remedy = `to continue without those changes, add onGap=skip to the URL, or else ${START_OVER}`;
     throw failed(context, `${message}; ${remedy}`);
   }
@@ -159,10 +162,11 @@ export class SourceTable {
   }
 
   /** Stores the first warning of each topic. */
-  async warn({ topic, message }: JobWarning, url = this.context.url): Promise<void> {
+  async warn(warning: JobWarning, url = this.context.url): Promise<void> {
+    const { topic } = warning;
     if (this.#warned.has(topic)) return;
     this.#warned.add(topic);
-    await this.#task.warn?.({ topic: `${topic} ${url}`, message: `${url}: ${message}` });
+    await this.#task.warn?.({ ...warning, topic: `${topic} ${url}` });
   }
 
   /**

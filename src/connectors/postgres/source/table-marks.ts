@@ -6,7 +6,6 @@
  * since, even if it was undone while the job was suspended. The *members* of a table are itself and
  * its partitions.
  */
-import type { JobWarning } from '../../../job/index.ts';
 import {
   areUntouched,
   type ColumnMarks,
@@ -20,7 +19,9 @@ import type { Member, PublicationState, TableState } from './table-state.ts';
 const NAMES_TABLE = /^table:\d+$/;
 
 /** DDL that may have changed rows without replicating them. */
-export interface UnreportedChange extends JobWarning {
+export interface UnreportedChange {
+  readonly topic: string;
+  readonly message: string;
   /** The kinds of changes that it amounts to. Without any, nothing shows that a row has changed. */
   readonly actions: readonly ('insert' | 'update' | 'delete')[];
 }

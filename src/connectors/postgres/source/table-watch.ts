@@ -13,7 +13,7 @@
  *    nothing.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isFault } from '../../../core/index.ts';
+import { isFault, warning } from '../../../core/index.ts';
 import type { Claim } from '../../../views/index.ts';
 import { failed } from '../../external/errors.ts';
 import type { Connection } from '../client/connection.ts';
@@ -223,7 +223,7 @@ class TableWatch {
     if (named === null || named.kind === 'v') {
       return this.#table.warn({
         topic: 'renamed',
-        message: `${renamed}, and the job follows it there`,
+        message: warning('TABLE_RENAMED', { url: this.#table.context.url, name: table.name }),
       });
     }
     throw failed(

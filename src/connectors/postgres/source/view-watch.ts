@@ -8,6 +8,7 @@
  * 3. A missing view keeps its last definition, because a materialized view is changed by dropping
  *    and creating it.
  */
+import { warning } from '../../../core/index.ts';
 import { type JobWarning, type StoredView, viewsOf } from '../../../job/index.ts';
 import { definitionOf, rowSecurityRows } from '../../../views/index.ts';
 import type { ColumnMeanings } from '../../column-meaning.ts';
@@ -88,7 +89,7 @@ async function checkView(
     { schema: view.schema, table: view.name },
   );
   const [url] = view.path.split('?');
-  if (state.kind === 'missing') return table.warn(missing(view), url);
+  if (state.kind === 'missing') return table.warn(missing(view, url), url);
   // The engine rebuilds only for a request that differs from the previous one, and a change may be
   // undone and repeated.
   if (state.kind === 'refused' || isRedefined(view, state.view))
@@ -105,10 +106,9 @@ function collationOf({ meanings }: StoredView | FoundView, column: string): stri
   return (meanings as ColumnMeanings)[column]?.collation;
 }
 
-function missing({ schema, name }: StoredView): JobWarning {
+function missing({ schema, name }: StoredView, url: string): JobWarning {
   return {
     topic: `missing view ${schema}.${name}`,
-    message:
-      'the view has been dropped or renamed; the job keeps its last definition until a view has that name again',
+    message: warning('VIEW_MISSING', { url }),
   };
 }

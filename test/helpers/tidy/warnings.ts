@@ -1,0 +1,160 @@
+/**
+ * Every warning of src comes from the table. The compiler checks that a message has the type `Warning`, and that
+ * its code has a row. These rules close the ways around that type.
+ */
+import { matchesIn, type Source, stringAt, type Verdict } from './source.ts';
+
+const TABLE_FILE = 'src/core/warning-table.ts';
+const HOME = 'src/core/warnings.ts';
+const COMMENT = /^\s*(?:\/?\*|\/\/)/;
+const PREFIX = /warning:/gi;
+const CAST = /\bas (?:readonly )?(?:Job|Output)?Warning\b/g;
+const ANY_STRING = /(['"])[^'"]*\1/g;
+
+/** The files that get warnings from another process, and where from. */
+export const receivingWarnings: Readonly<Record<string, string>> = {
+  'src/job-manager/resolve/passes.ts': 'the compiler of queries',
+  'src/operator/batch/batch-session.ts': 'a Python step',
+};
+
+/**
+ * A ratchet: the warnings that are not in the table, because they report a result that may be wrong or missing.
+ * Each entry describes one call of `unlistedWarning`. It goes when that case gets the right result, a dead letter
+ * or a refusal.
+ */
+export const unlistedWarnings: Readonly<Record<string, readonly string[]>> = {
+  'src/cli/send-update.ts': ['a cluster job joins with the outdated upload of a lookup table'],
+  'src/connectors/commit-logs/table-formats.ts': [
+    'an Iceberg table is read as of a commit that may have failed',
+  ],
+  'src/connectors/kafka/sink/sink-schemas.ts': [
+    'keys are plain text, although the registry has a schema for them',
+  ],
+  'src/connectors/lookup/reloaded-table.ts': [
+    'lookup() gives null for a field that a reloaded table has lost',
+  ],
+  'src/connectors/parquet/late-durations.ts': ['durations of a later file become bare integers'],
+  'src/connectors/parquet/output-schema.ts': ['a misspelled column of a Parquet file is all null'],
+  'src/connectors/parts/schema-part.ts': [
+    'a column is text in later parts, and has another type in earlier ones',
+    'two jobs write one column of a folder with conflicting types',
+  ],
+  'src/connectors/paths/bookkeeping.ts': [
+    'a file that other readers skip as bookkeeping is read as data',
+  ],
+  'src/connectors/postgres/refresh/refresh-source.ts': [
+    'tables lack the last changes after a stop that succeeds',
+  ],
+  'src/connectors/postgres/source/source-table.ts': [
+    'changes made while a table was unlogged are missing',
+  ],
+  'src/connectors/results/result-encoder.ts': [
+    'multi-line text of the line protocol reaches a CSV file as a JSON string',
+    'a misspelled column of a CSV file is empty',
+  ],
+  'src/connectors/sets/set-source.ts': ['a removed file counts as read, judging only by its size'],
+  'src/connectors/sql/table-writer.ts': ['a table is created without a misspelled column'],
+  'src/connectors/sql/unknown-numbers.ts': ['a job of release 1.0.0 stores 1.200 as 1.2'],
+  'src/job-manager/decide/table-shapes.ts': [
+    'a table keeps an outdated column or type, because a view uses it',
+  ],
+  'src/job-manager/job-manager.ts': [
+    'after `stop --now` during a switch, outputs are of different versions',
+  ],
+  'src/job-manager/resolve/check-fields.ts': [
+    'a stage groups or filters by a field that no record has',
+  ],
+  'src/job-manager/resolve/source-notes.ts': [
+    'CSV with quotes, or text that is not UTF-8, is split as plain lines',
+  ],
+  'src/job-manager/resolve/source-types.ts': [
+    'bytes and durations become base64 text and integers in a new column',
+  ],
+  'src/job-manager/runs/script-versions.ts': [
+    'an output mixes the results of two versions of a script',
+  ],
+  'src/job-manager/savepoints/take-savepoint.ts': [
+    'a restored job lacks the dead letters of the saved one',
+  ],
+  'src/job-manager/streams/lookup-tables.ts': [
+    'an updated job joins with the outdated rows of a lookup table',
+  ],
+  'src/job-manager/update/code-update.ts': [
+    'the state of an old job is kept although its key may have changed',
+  ],
+  'src/job-manager/update/reload-tables.ts': [
+    'a resumed job joins with outdated rows if its table is unreadable',
+  ],
+  'src/job-manager/update/removed-settings.ts': [
+    'the removal of an option is ignored if the source is unreadable',
+  ],
+  'src/job-manager/versions/version-keeper.ts': [
+    'a table keeps the results of a version that was discarded',
+  ],
+  'src/job/sink-feeds.ts': ['dates, decimals and bytes lose their types in a shared sink'],
+};
+
+export interface WarningRules {
+  /** The codes of the rows that src must use. */
+  readonly codes: readonly string[];
+  readonly receiving: readonly string[];
+  readonly unlisted: Readonly<Record<string, readonly string[]>>;
+}
+
+export function checkWarnings(src: readonly Source[], rules: WarningRules): Verdict {
+  const files = src.filter(
+    ({ path }) => path !== HOME && !path.startsWith('src/core/warning-table'),
+  );
+  const problems = [
+    ...files.flatMap(bypassesIn),
+    ...unusedRows(files, rules.codes),
+    ...otherCalls(files, 'receivedWarning', (path) => (rules.receiving.includes(path) ? 1 : 0)),
+    ...otherCalls(files, 'unlistedWarning', (path) => rules.unlisted[path]?.length ?? 0),
+  ];
+  for (const listed of [...rules.receiving, ...Object.keys(rules.unlisted)]) {
+    if (!files.some(({ path }) => path === listed))
+      problems.push(`${listed} is gone; remove it from the list`);
+  }
+  return { checked: files.length, problems };
+}
+
+function bypassesIn(source: Source): string[] {
+  const problems = matchesIn(source, CAST).map(({ place }) => `${place} casts to a warning`);
+  const code = source.code.split('\n');
+  for (const [index, line] of source.text.split('\n').entries()) {
+    if (COMMENT.test(line)) continue;
+    const isInString = [...line.matchAll(PREFIX)].some((match) => code[index][match.index] === ' ');
+    if (isInString)
+      problems.push(`${source.path}:${index + 1} writes the prefix; use warningLine()`);
+  }
+  return problems;
+}
+
+function unusedRows(files: readonly Source[], codes: readonly string[]): string[] {
+  const mentioned = new Set(
+    files
+      .filter(({ code }) => /\bwarning\(/.test(code))
+      .flatMap((source) =>
+        [...source.code.matchAll(ANY_STRING)].map(({ index }) => stringAt(source, index)),
+      ),
+  );
+  return codes
+    .filter((code) => !mentioned.has(code))
+    .map((code) => `${TABLE_FILE}: nothing uses ${code}`);
+}
+
+/** The files that use the function `name` more or less often than they are listed for. */
+function otherCalls(
+  files: readonly Source[],
+  name: string,
+  listedFor: (path: string) => number,
+): string[] {
+  const use = new RegExp(`\\b${name}\\b`, 'g');
+  return files.flatMap(({ path, code }) => {
+    const count = code.replace(/^(?:import|export) \{[^}]*\}/gm, '').match(use)?.length ?? 0;
+    const listed = listedFor(path);
+    if (count === listed) return [];
+    const remedy = count > listed ? `add a row to ${TABLE_FILE} instead` : 'shorten the list';
+    return `${path} has ${count} uses of ${name}, and is listed for ${listed}; ${remedy}`;
+  });
+}
