@@ -41,6 +41,8 @@ interface Resolved {
   readonly headers: Readonly<Record<string, string>>;
   readonly ca: Buffer | undefined;
   readonly secrets: readonly string[];
+  /** The query parameters that `suffix` has added. */
+  readonly added: readonly [name: string, value: string][];
 }
 
 export class Client {
@@ -80,7 +82,18 @@ export class Client {
     const url = suffix === undefined ? written : new URL(written.href + (await read(suffix)));
     const trusted = ca === undefined ? undefined : await readPem(context, ca);
     secrets.push(...(proxyFor(context, url)?.secrets ?? []));
-    return new Client(context, { url, headers, ca: trusted, secrets });
+    const added = [...url.searchParams].filter(([name]) => !written.searchParams.has(name));
+    secrets.push(...added.map(([, value]) => value));
+    return new Client(context, { url, headers, ca: trusted, secrets, added });
+  }
+
+  /** Gives a link within the client's origin the parameters of `suffix` that it lacks, such as an API key. */
+  withSuffix(link: URL): URL {
+    const missing = this.#resolved.added.filter(([name]) => !link.searchParams.has(name));
+    if (link.origin !== this.url.origin || missing.length === 0) return link;
+    const url = new URL(link);
+    url.search += `${url.search === '' ? '' : '&'}${new URLSearchParams(missing)}`;
+    return url;
   }
 
   /** Connects, with TLS if the URL asks for it, and sends no request. */

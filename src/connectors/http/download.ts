@@ -26,6 +26,7 @@ type Context = CheckContext<HttpSourceOptions, SourceSpec>;
 
 /** A server may link to further pages for ever. */
 const PAGES_MAX = 100_000;
+const EMPTY_PAGES_MAX = 100;
 /** Each page of several is held in memory. */
 const PAGE_BYTES_MAX = 256 * 1024 * 1024;
 const ONE_PAGE = 'to read only the first page, add followNext=false to the URL';
@@ -43,7 +44,8 @@ export async function download(context: Context, reader: DownloadReader): Promis
   const client = await Client.open(context);
   const late = (): Error => unavailable(context, `no answer within ${CONNECT_MS / 1000} s`);
   await withTimeout(client.reach(), { clock: context.clock, ms: CONNECT_MS, late });
-  const open = (url: URL): Promise<Page> => openPage(context, client, url, reader);
+  const open = (url: URL): Promise<Page> =>
+    openPage(context, client, client.withSuffix(url), reader);
   const first = await open(client.url);
   if (first.next === null || !context.options.followNext)
     return { chunks: first.chunks, encoding: () => first.content.encoding() };
@@ -80,21 +82,26 @@ async function* allPages(
     throw failed(context, `its pages cannot be read as one file, because ${reason}; ${ONE_PAGE}`);
   };
   const joined = new JoinedPages(context.spec, refuse);
-  const visited = new Set<string>();
+  const visited = new Set([first.url.href]);
+  let emptyPages = 0;
+  let followed = first.url.href;
   for (let page = first; ; ) {
-    visited.add(page.url.href);
     const added = joined.add(await bodyOf(page, refuse));
     if (added.length > 0) yield added;
+    emptyPages = added.length > 0 ? 0 : emptyPages + 1;
     const encoding = page.content.encoding();
     if (encoding !== null) encodings.add(encoding);
     if (encodings.size > 1) refuse('their charsets differ');
     if (page.next === null) break;
     const next = targetOf(page.next, page.url) ?? refuse('a link to the next one is invalid');
     // A feed that has no more records for now links to itself.
-    if (added.length === 0 && next.href === page.url.href) break;
+    if (added.length === 0 && [page.url.href, followed].includes(next.href)) break;
     if (visited.has(next.href) || visited.size >= PAGES_MAX) refuse('their links never end');
+    if (emptyPages >= EMPTY_PAGES_MAX) refuse(`${emptyPages} in a row are empty`);
     if (isDowngrade(page.url, next))
       refuse(`one links from ${page.url.protocol} to ${next.protocol}`);
+    followed = next.href;
+    visited.add(followed);
     page = await open(next);
   }
   const end = joined.end();

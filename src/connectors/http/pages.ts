@@ -9,8 +9,9 @@ import type { SourceSpec } from '../../job/index.ts';
 import { compressionOf, encodingOf } from '../../records/index.ts';
 import { isParquet } from '../parquet/parquet-text.ts';
 
-/** A link's target, a `rel` parameter, or another quoted parameter. */
-const LINK_PART = /<([^>]*)>|;\s*rel\s*=\s*(?:"([^"]*)"|([^\s;,]+))|"(?:[^"\\]|\\.)*"/gi;
+/** A link's target, and its parameters. */
+const LINK = /<([^>]*)>((?:[^,<"]|"(?:[^"\\]|\\.)*")*)/g;
+const PARAMETER = /;\s*([\w*-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s;]*))/g;
 const NEXT = /(?:^|\s)next(?:\s|$)/i;
 /** Pages are handled as Latin-1, which keeps their bytes. */
 const BYTE_ORDER_MARK = /^\xef\xbb\xbf/;
@@ -18,10 +19,14 @@ const BLANK = /^[ \t\r\n]*$/;
 
 /** The target of the first link to a next page in a `Link` header; null if it has none. */
 export function nextLinkIn(header: string): string | null {
-  let target: string | null = null;
-  for (const [, url, quoted, bare] of header.matchAll(LINK_PART)) {
-    if (url !== undefined) target = url;
-    else if (NEXT.test(quoted ?? bare ?? '')) return target;
+  for (const [, target, text] of header.matchAll(LINK)) {
+    const parameters = [...text.matchAll(PARAMETER)];
+    const parameter = (wanted: string): string => {
+      const [, , quoted, bare] = parameters.find(([, name]) => name.toLowerCase() === wanted) ?? [];
+      return quoted ?? bare ?? '';
+    };
+    // With an anchor, the link is about another resource (section 3.2).
+    if (NEXT.test(parameter('rel')) && parameter('anchor') === '') return target;
   }
   return null;
 }
@@ -82,16 +87,11 @@ export class JoinedPages {
     return isTable && header !== false ? firstLine(text) : null;
   }
 
-  /** As in a folder, a later first row is a header if it has at least half of the known names. */
   #withoutHeader(text: string, header: string | null): string {
     if (header === null) return text;
-    const line = firstLine(text);
-    if (line === header) return text.slice(line.length).replace(/^\r?\n?/, '');
-    const [known, cells] = [header, line].map((row) => row.split(/[,;|\t]/));
-    const shared = known.filter((name) => cells.includes(name));
-    if (shared.length >= known.length / 2)
+    if (firstLine(text) !== header)
       this.#refuse('their headers differ; if they have none, set `header` to false');
-    return text;
+    return text.slice(header.length).replace(/^\r?\n?/, '');
   }
 }
 

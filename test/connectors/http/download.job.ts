@@ -163,6 +163,7 @@ test('the link to the next page is found among others', (t) => {
     ['</b>; rel="last next"', '/b'],
     ['</a;rel=next>; rel="prev"; title="; rel=next"', null],
     ['</a>; rel="next-archive"', null],
+    ['</a>; rel=next; anchor="/other", </b>; title="a, b"; rel=next', '/b'],
   ];
   for (const [header, target] of links) t.is(nextLinkIn(header), target, header);
 });
@@ -187,11 +188,13 @@ test('the pages of a download become one file, or are refused', async (t) => {
   };
   t.is(await read(['[]', '[1,"é"]\n', '', '[ ]', '\ufeff[[2]]']), '[1,"é",[2]]\n');
   t.is(await read(['{"a":1}', '{"a":1}\n']), '{"a":1}\n{"a":1}\n');
-  t.is(await read(['a,b\r\n1,2', 'a,b\r\n3,4\r\n', 'a,b', '5,6']), 'a,b\r\n1,2\n3,4\r\n5,6\n');
+  t.is(await read(['a,b\r\n1,2', 'a,b\r\n3,4\r\n', 'a,b']), 'a,b\r\n1,2\n3,4\r\n');
   t.is(await read(['1,2\n', '1,2\n'], { spec: { header: false } }), '1,2\n1,2\n');
   t.is(await read(['[1]', '[2]'], { options: { followNext: false } }), '[1]');
   t.is(await read(['[1]', '[]'], {}, '1'), '[1]\n');
-  await t.throwsAsync(read(['a,b\n1,2', 'b,a\n4,3']), { message: /headers differ/ });
+  for (const second of ['b,a\n4,3', '"b","a"\n4,3', 'c,d\n4,3'])
+    await t.throwsAsync(read(['a,b\n1,2', second]), { message: /headers differ/ });
+  await t.throwsAsync(read(Array(200).fill('[]')), { message: /100 in a row are empty/ });
   await t.throwsAsync(read(['[1]', '{"error":1}']), { message: /only some of them are JSON/ });
   await t.throwsAsync(read(['[1]', '[2]'], {}, '0'), { message: /never end.*followNext=false/s });
   await t.throwsAsync(read(['[1]'], {}, 'file:///x'), { message: /links from http: to file:/ });
@@ -212,6 +215,21 @@ test('a next page at another origin gets no credentials', async (t) => {
     ['Bearer secret', 'a'],
     [undefined, undefined],
   ]);
+});
+
+test('each page gets the key in `suffix`, and an error that repeats the key hides it', async (t) => {
+  const server = await startReceiver(t);
+  server.answer = ({ url }, response) => {
+    if (url.includes('page=2')) response.writeHead(403).end('hunter2 is over its quota');
+    else response.writeHead(200, { link: '<?page=2>; rel="next"' }).end('a\n1\n');
+    return null;
+  };
+  const settings = { options: { suffix: { env: 'KEY' } }, env: { KEY: '?key=hunter2' } };
+  await t.throwsAsync(downloaded(t, server.url('/a'), settings), {
+    message: /403 Forbidden: \*\*\* is over/,
+  });
+  const requested = server.requests.map(({ url }) => url);
+  t.deepEqual(requested, ['/a?key=hunter2', '/a?page=2&key=hunter2']);
 });
 
 test('a query reads all pages of JSON from a URL without an extension', async (t) => {
