@@ -6,6 +6,8 @@ import { failed, temporary, timedOut, unavailable } from '../../external/errors.
 import { loadLibrary } from '../../external/library.ts';
 import { classOf, type ServerError } from './sqlstate.ts';
 
+/** The server's internal error for a certificate whose signature has no hash function, such as Ed25519. */
+const UNBINDABLE_CERTIFICATE = 'could not find digest for NID';
 export const NO_TLS = 'The server does not support SSL connections';
 const TLS_CODE = /SSL|TLS|CERT|CRL|UNABLE_TO_|^INVALID_(?:CA|PURPOSE)|^PATH_LENGTH|^EPROTO$/;
 /**
@@ -63,6 +65,10 @@ export function faultOf(
     if (kind === 'disconnected') return disconnected(server.message);
     if (kind === 'timeout') return timedOut(endpoint, server.message, error);
     if (kind === 'temporary') return temporary(endpoint, server.message, { cause: error });
+    if (server.message.startsWith(UNBINDABLE_CERTIFICATE)) {
+      const cause = "the server's certificate does not allow channel binding";
+      return failed(endpoint, `${cause}; add channel_binding=disable to the URL`, error);
+    }
     const remedy = REMEDIES.find(([start]) => server.code.startsWith(start))?.[1];
     return failed(endpoint, `${server.message}; ${remedy}`, error);
   }
