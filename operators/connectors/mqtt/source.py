@@ -5,6 +5,7 @@ means, and that the session must exist.
 
 With MQTT 3.1.1, the broker repeats its retained messages for each connection, so a resumed session drops them. But
 those of a new session may still be queued. Until all have been read, the position is therefore `{'retained': NUMBER}`.
+One with QoS 0 is always kept: if it was published while the job was down, the broker has not queued it.
 """
 
 from __future__ import annotations
@@ -99,7 +100,7 @@ class MqttSource(Source):
                     self._unacknowledged.append((count, message.mid))
             if messages:
                 awaits_retained = awaits_retained and messages[-1].retain
-                new = [message for message in messages if not (drops_retained and message.retain)]
+                new = [message for message in messages if not (drops_retained and message.retain and message.qos > 0)]
                 if any(message.qos == 0 for message in new):
                     self.context.warn('some messages have QoS 0, so a failure can lose them; publish them with QoS 1')
                 yield Records(list(map(self._row, new)), _position_of(count, awaits_retained))
