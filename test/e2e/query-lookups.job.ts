@@ -204,7 +204,7 @@ test('a wider type does not rebuild the query', async (t) => {
   shop.place.write('prices.csv', 'item,price\ntea,3\n');
   shop.place.write(
     'priced.sql',
-    "SELECT item, max(price) AS price FROM 'sales.jsonl' JOIN lookup('prices.csv') USING (item) GROUP BY 1",
+    "SELECT item, price, count(*) AS n FROM 'sales.jsonl' JOIN lookup('prices.csv') USING (item) GROUP BY 1, 2",
   );
   const job = shop.place.start(['run', 'priced.sql', '--follow', '--to', 'sqlite:out.db/prices']);
   const read = () => tableRows(shop.place.path('out.db'), 'prices');

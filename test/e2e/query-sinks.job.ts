@@ -111,7 +111,14 @@ test.serial('a query reads only its columns of a Parquet file', async (t) => {
   place.write('in.csv', 'zip,n,note\n01067,1,a\n01067,1.5,b\n80331,,c\n01067,2,d\n');
   await place.done(t, ['sql', "FROM 'in.csv'", '--to', 'in.parquet']);
   const query = "SELECT zip, sum(n) AS n FROM 'in.parquet' GROUP BY 1 ORDER BY 1";
-  const summary = await place.done(t, ['sql', query, '--types', 'n=INTEGER', '--to', 'out.jsonl']);
+  const summary = await place.doneWithLetters(t, [
+    'sql',
+    query,
+    '--types',
+    'n=INTEGER',
+    '--to',
+    'out.jsonl',
+  ]);
   t.regex(summary, / 2 of in.parquet: .*01067.*1\.5\}/);
   t.deepEqual(place.lines('out.jsonl'), ['{"zip":"01067","n":3}', '{"zip":"80331","n":null}']);
 });

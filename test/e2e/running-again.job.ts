@@ -99,7 +99,7 @@ test.serial('a table keeps its rows if no result can replace them', async (t) =>
   t.regex(await shop.run('p', unreadable, TO, '--replace-rows'), /^1 .*nothing got through/);
   t.is(shop.days(), 'a');
   shop.export('b', 'd');
-  t.regex(await shop.run('q', LOAD, TO, '--replace-rows', '--restart'), /^0 /);
+  t.regex(await shop.run('q', LOAD, TO, '--replace-rows', '--restart'), /^4 /);
   t.is(shop.days(), 'b');
 });
 
