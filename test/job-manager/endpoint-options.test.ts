@@ -32,6 +32,7 @@ const SOURCE: SourceSpec = { ...WRITTEN.source, file: 'in', rate: 0, follow: tru
 /** Each option accepts one of these, or a value of its enum. */
 const VALUES = [
   true,
+  false,
   7,
   '7',
   ';',

@@ -4,7 +4,7 @@ import { tableOf } from '../../../src/connectors/index.ts';
 import { type JobState, SingleVoterLog } from '../../../src/control/index.ts';
 import { isFault, seededRandom, silentLog } from '../../../src/core/index.ts';
 import type { LocalFileSystem } from '../../../src/hydfs/index.ts';
-import { type JobSpec, planJob, storedSpec } from '../../../src/job/index.ts';
+import { type JobSpec, planJob, storeDismissed, storedSpec } from '../../../src/job/index.ts';
 import { JobDisk } from '../../../src/job-manager/stored/job-disk.ts';
 import { sinkOf } from '../../helpers/only-sink.ts';
 import { openFiles, simDisk } from '../../hydfs/helpers.ts';
@@ -176,6 +176,7 @@ test('the table of a job with `keep: last` outlives its changes, also when clean
 test('a job that ended before expiry first ran keeps its logs', async (t) => {
   const world = await open(t);
   await job(world, 'cancelled');
+  await storeDismissed(world.fs, JOB, 1);
   const before = await filesOf(world);
   world.clock.advance(30 * DAY_MS);
   await world.disk.expire(0);
@@ -187,8 +188,21 @@ test('a job that ended before expiry first ran keeps its logs', async (t) => {
 test('the logs of the first job expire like any others', async (t) => {
   const world = await open(t);
   await job(world, 'cancelled');
+  await storeDismissed(world.fs, JOB, 1);
   await world.disk.expire(0);
   world.clock.advance(30 * DAY_MS);
+  await world.disk.expire(0);
+  t.false((await filesOf(world)).includes('wal/0-0'));
+});
+
+test('the logs outlive the default retention until the dead letters are dismissed', async (t) => {
+  const world = await open(t);
+  await job(world, 'cancelled');
+  await world.disk.expire(0);
+  world.clock.advance(30 * DAY_MS);
+  await world.disk.expire(0);
+  t.true((await filesOf(world)).includes('wal/0-0'));
+  await storeDismissed(world.fs, JOB, 1);
   await world.disk.expire(0);
   t.false((await filesOf(world)).includes('wal/0-0'));
 });

@@ -96,10 +96,9 @@ class Decimals(unittest.TestCase):
         with contextlib.redirect_stderr(io.StringIO()) as stderr:
             return totals.test('1.50', '2.75'), stderr.getvalue()
 
-    def test_a_step_that_multiplies_by_a_float_gets_floats_with_a_warning(self):
+    def test_a_step_that_multiplies_by_a_float_gets_floats(self):
         results, stderr = self.after_sum(lambda row: row['total'] * 2 * RATE)
-        self.assertEqual(results, [12.75])
-        self.assertIn('a later step needs floats', stderr)
+        self.assertEqual((results, stderr), ([12.75], ''))
 
     def test_any_other_step_gets_exact_values(self):
         results, stderr = self.after_sum(lambda row: [type(row.total).__name__, float(row.total) * RATE])

@@ -32,7 +32,7 @@ def mirror_into(written: list[tuple[int, bytes]]) -> Mirror:
     context: Any = SimpleNamespace(graph=graph, tap=None, inliner=None, is_retried=False)
     sink, mirror = LineSink.__new__(LineSink), Mirror.__new__(Mirror)
     vars(sink).update(context=context, key=['id'], write=lambda *lines: written.append(lines), _results=0)
-    vars(sink).update(is_typed=True, has_controls=True, default_types='{"id": "int32"}')
+    vars(sink).update(is_typed=True, has_controls=True, connectors={}, required=(), default_types='{"id": "int32"}')
     vars(sink).update(dict.fromkeys(('has_rows', 'keeps_infinity', 'is_forwarded', '_counts_texts'), False))
     vars(mirror).update(context=context, sink=sink, terms={'isTable': True})
     return mirror
