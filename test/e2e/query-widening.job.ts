@@ -87,12 +87,12 @@ test.serial('a table keeps its results while a followed query is rebuilt', async
   const place = new Place(t);
   using database = new DatabaseSync(place.path('shop.db'));
   database.exec(`PRAGMA journal_mode = WAL; PRAGMA busy_timeout = 30000;
-    CREATE TABLE totals (id INTEGER PRIMARY KEY, n, top); CREATE TABLE seen (n)`);
+    CREATE TABLE totals (id INTEGER PRIMARY KEY, n, codes); CREATE TABLE seen (n)`);
   const current = (): unknown => database.prepare('SELECT n FROM totals').get()?.n;
   const rows = scaled(100_000, 1_500_000);
   const row = `1,9,${'x'.repeat(95)}\n`;
   const input = place.write('in.csv', `id,code,note\n${row.repeat(rows)}`);
-  const query = "SELECT id, count(*) AS n, max(code) AS top FROM 'in.csv' GROUP BY 1";
+  const query = "SELECT id, count(*) AS n, count(DISTINCT code) AS codes FROM 'in.csv' GROUP BY 1";
   const running = place.start(['sql', query, '--follow', '--to', 'sqlite:shop.db/totals']);
   t.teardown(() => running.interrupt());
   await until(() => current() === rows, { what: 'the first total' });
@@ -105,8 +105,9 @@ test.serial('a table keeps its results while a followed query is rebuilt', async
   }
   appendFileSync(input, '1,a,x\n');
   await until(() => current() === rows + 1, { what: 'the rebuilt total' });
-  const seen = database.prepare('SELECT DISTINCT seen.n, top FROM seen, totals').all();
-  t.deepEqual(seen.map(Object.values), [[rows + 1, 'a']]);
+  const seen = database.prepare('SELECT DISTINCT seen.n, codes FROM seen, totals').all();
+  t.deepEqual(seen.map(Object.values), [[rows + 1, 2]]);
+  t.regex(running.stderr(), /reading the input again with wider types/);
   running.interrupt();
   t.is((await running.ended).code, 0);
 });
