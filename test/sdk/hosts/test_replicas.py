@@ -26,6 +26,8 @@ def look_alike(number, state=None):
         getattr(large, 'append')(number)
     yield number
 
+numbers._node.keys[0].clashes.rejects = True  # as a sink with keep='last' does
+
 @numbers.aggregate(key=lambda number: number % 3, emit='each')
 def chain(number, seen=0):
     return (seen * 31 + number) % 1_000_003
@@ -66,6 +68,7 @@ class Engine:
         })  # fmt: skip
         self.numbers, self.states = count(), [0, 0, 0]
         self.rollback = None
+        self.refusal = ''
         self.expected, self.found, self.pids, self.warnings = [], [], [], {}
 
     def send(self, *lines):
@@ -85,6 +88,9 @@ class Engine:
             head, data = self.process.read()
             if head['kind'] == 'rollback':
                 self.rollback = head
+                return
+            if head['kind'] == 'refused':
+                self.refusal = head['reason']
                 return
             self.warnings.update(head.get('warnings', {}))
             for line in data[: len(data) - head.get('state', 0)].splitlines() if head['kind'] == 'results' else ():
@@ -159,11 +165,10 @@ class Turns(unittest.TestCase):
         engine.round()
         self.assertEqual((engine.found, set(engine.pids)), (engine.expected, {engine.process.child.pid}))
 
-    def test_keys_that_look_the_same_are_reported_if_different_processes_meet_them(self):
+    def test_keys_that_look_the_same_fail_the_job_if_different_processes_meet_them(self):
         engine = Engine(self, 2, KEEP + 'CLASH = True')
-        engine.until_shared()
-        engine.round()
-        self.assertRegex(engine.warnings['key clash in look_alike'], "the keys 7 and '7'")
+        engine.until(lambda: engine.refusal)
+        self.assertRegex(engine.refusal, "the keys 7 and '7' of look_alike")
 
     def test_replicas_end_when_following_them_costs_more_than_they_gain(self):
         slow = 'from itertools import count; from rainstorm.hosts import replicas\n'

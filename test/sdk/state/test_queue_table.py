@@ -38,7 +38,8 @@ class Sorter:
         return self.commit()
 
     def take(self, most: int) -> list[int]:
-        return [time for time, _, _ in self.buffer.take(NEVER_REACHED, most)]
+        records, _ = self.buffer.take(NEVER_REACHED, most)
+        return [time for time, _, _ in records]
 
     def commit(self) -> bytes:
         entry = self._codec.encode_logged(self.store.changes())
@@ -117,7 +118,7 @@ class Queue(unittest.TestCase):
         marker = object()
         sorter.step.shared_in = lambda *_: {id(marker): marker}
         sorter.add(range(20), marker)
-        self.assertEqual((len(sorter.table.data), sorter.buffer.take(1, 1)), (0, [(0, 0, marker)]))
+        self.assertEqual((len(sorter.table.data), sorter.buffer.take(1, 1)), (0, ([(0, 0, marker)], [])))
 
 
 if __name__ == '__main__':
