@@ -6,7 +6,12 @@ import { groups, readPage, type Topic, topics } from './topics.ts';
 const SHOWN_MAX = 8;
 /** Up to this many characters, the section of the best match is shown whole. */
 const SHORT_SECTION_MAX = 1500;
-const LISTS = new Set(['cheat-sheet', 'change-a-job', ...Object.keys(groups.Reference)]);
+const LISTS = new Set([
+  'cheat-sheet',
+  'change-a-job',
+  'changelog',
+  ...Object.keys(groups.Reference),
+]);
 const ITALIC = /(?<!\*)\*([\w -]+)\*(?!\*)/g;
 const LINK_TARGET = /\]\([^)]*\)/g;
 
