@@ -14,9 +14,13 @@ import { silentLog, systemClock, systemRandom } from '../src/core/index.ts';
 import { ClusterFiles } from '../src/hydfs/client/index.ts';
 import type { PointConfig, ReplicaPlacement } from '../src/hydfs/replication/index.ts';
 import {
+  type ClusterKeys,
   type Connection,
   dispatch,
+  keyedSockets,
+  ownerKeyFile,
   RpcClient,
+  readKeyFile,
   TcpTransport,
   type Transport,
 } from '../src/transport/index.ts';
@@ -145,15 +149,17 @@ export class ClusterClient {
   readonly #links: Links;
 
   static async of(cluster: Cluster): Promise<ClusterClient> {
-    const client = new ClusterClient(cluster);
+    const [, keyFile = ownerKeyFile()] = cluster.keyFlags;
+    const client = new ClusterClient(cluster, await readKeyFile(keyFile));
     await client.update();
     return client;
   }
 
-  private constructor(cluster: Cluster) {
+  private constructor(cluster: Cluster, keys: ClusterKeys) {
     const identity = { node: 'bench#client', role: 'client' as const, term: () => 0 };
     const clock = systemClock;
-    this.#links = new Links(new TcpTransport({ identity, clock, log: silentLog }));
+    const secure = keyedSockets(() => keys);
+    this.#links = new Links(new TcpTransport({ identity, clock, log: silentLog, secure }));
     this.#placement = new RingPlacement(() => pointsOf(cluster));
     this.files = new ClusterFiles({
       placement: this.#placement,

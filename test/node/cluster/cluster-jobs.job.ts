@@ -9,7 +9,12 @@ import { collectPackage, storePackage } from '../../../src/job-manager/index.ts'
 import type { JobView } from '../../../src/leader/index.ts';
 import { clusterJobs } from '../../../src/node/cluster/cluster-jobs.ts';
 import { ClusterNode } from '../../../src/node/index.ts';
-import { TcpTransport } from '../../../src/transport/index.ts';
+import {
+  keyedSockets,
+  makeKeyFile,
+  readKeyFile,
+  TcpTransport,
+} from '../../../src/transport/index.ts';
 import { freePort } from '../../connectors/http/tools.ts';
 import { holdSources } from '../../e2e/helpers/held-sources.ts';
 import { until } from '../../helpers/poll.ts';
@@ -19,6 +24,7 @@ import { tmpDir } from '../../helpers/tmp-dir.ts';
 interface Place {
   readonly data?: string;
   readonly port?: number;
+  readonly keyFile?: string;
 }
 
 async function openNode(t: ExecutionContext, place: Place = {}): Promise<ClusterNode> {
@@ -27,7 +33,7 @@ async function openNode(t: ExecutionContext, place: Place = {}): Promise<Cluster
     bind: '127.0.0.1',
     port: place.port ?? 0,
     join: [],
-    keyFile: null,
+    keyFile: place.keyFile ?? null,
     voters: 1,
     dropRate: 0,
     clock: steadyClock,
@@ -123,7 +129,10 @@ test.serial(
 );
 
 test('a node whose logs could not be asked for is named beside the logs of the others', async (t) => {
-  const { service, address } = await openNode(t);
+  const keyFile = join(tmpDir(t), 'cluster.key');
+  await makeKeyFile(keyFile);
+  const keys = await readKeyFile(keyFile);
+  const { service, address } = await openNode(t, { keyFile });
   await stored(service, 3);
   const { job: id } = await service.submit({ spec: job(), ...once });
   await end(service, id);
@@ -133,7 +142,12 @@ test('a node whose logs could not be asked for is named beside the logs of the o
     here: () => service,
     leader: () => address,
     nodes: () => [closed, address],
-    transport: new TcpTransport({ identity, clock: steadyClock, log: silentLog }),
+    transport: new TcpTransport({
+      identity,
+      clock: steadyClock,
+      log: silentLog,
+      secure: keyedSockets(() => keys),
+    }),
     clock: steadyClock,
     random: systemRandom,
   });
