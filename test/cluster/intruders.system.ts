@@ -1,9 +1,6 @@
 /**
  * Strangers at running nodes: datagrams that are forged, recorded, plain or sealed with another key,
  * and TCP peers that say anything. Nothing of it may change a list, and the nodes stay well.
- *
- * Without a key whoever can send from this machine is believed: there only what is malformed, or
- * sealed, is refused.
  */
 import { createSocket, type Socket } from 'node:dgram';
 import { connect } from 'node:net';
@@ -133,7 +130,7 @@ test.serial('waves of half-open sockets at the leader keep nobody else out', asy
   await cluster.complete();
 });
 
-test.serial('strangers change nothing at nodes without a key', async (t) => {
+test.serial('strangers change nothing at nodes with the default key', async (t) => {
   const cluster = await Cluster.make();
   clusters.push(cluster);
   await cluster.grow(NODES);

@@ -110,8 +110,9 @@ class Calls(unittest.TestCase):
     def test_an_exception_rejects_its_row_unless_it_is_tried(self):
         rows = [{'email': email} for email in ('a@x', 'nobody', None, 'b@x')]
         query = 'SELECT {} AS site, count(*) AS n FROM t GROUP BY 1 ORDER BY 1'
+        untried = rainstorm.sql(query.format('domain(email)'), functions=[domain], t=rainstorm.jsonl())
         with redirect_stderr(StringIO()) as errors:
-            found = rainstorm.sql(query.format('domain(email)'), functions=[domain], t=rainstorm.jsonl()).collect(rows)
+            found = untried.collect(rows, max_dead_letters=1)
         self.assertEqual(found, [{'site': 'x', 'n': 2}, {'site': None, 'n': 1}])
         self.assertRegex(errors.getvalue(), r"domain\('nobody'\) raised IndexError: .* \(test_query_functions.py, line")
         tried = rainstorm.sql(query.format('try(domain(email))'), functions=[domain], t=rainstorm.jsonl())
