@@ -105,7 +105,7 @@ class FewerPlaces(unittest.TestCase):
         table = Table({'a': 'decimal', 'b': 'decimal'}, meanings={'a': NUMERIC, 'b': NUMERIC})
         self.assertEqual(compile_query('SELECT b FROM t', {'t': table}).warnings, [])
         (warning,) = compile_query("SELECT COLUMNS('b') FROM t", {'t': table}).warnings
-        self.assertRegex(warning, '^b of t may be rounded')
+        self.assertRegex(warning, '^b of t is a DECIMAL with up to 20 places.* may give it fewer')
 
     def test_no_value_is_rounded_for_another(self):
         query = Followed(self, 'SELECT sum(n) FROM t')
