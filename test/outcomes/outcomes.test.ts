@@ -20,7 +20,7 @@ function plannedOutcome(combination: Combination, outcome: string): Outcome {
   return {
     exit: EXITS_FROM_ELSEWHERE.includes(exit) ? '0' : exit,
     job,
-    warns: warns && combination.change !== 'types', // the running query warns of a converted state
+    warns,
     rows,
   };
 }
