@@ -1,20 +1,27 @@
 /** When a command repeats its request to a cluster. */
+import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { readCommandLine } from '../../src/cli/command-line.ts';
 import { type AskOptions, ask } from '../../src/cli/commands/reach.ts';
 import { processIo } from '../../src/cli/io.ts';
 import { fault, silentLog, systemClock } from '../../src/core/index.ts';
-import { TcpTransport } from '../../src/transport/index.ts';
+import { keyedSockets, makeKeyFile, readKeyFile, TcpTransport } from '../../src/transport/index.ts';
+import { tmpDir } from '../helpers/tmp-dir.ts';
 
 /** Asks a node whose first request ends in silence. The result is the number of requests. */
 async function askThroughSilence(t: ExecutionContext, options: AskOptions): Promise<number> {
   const identity = { node: 'node#1', role: 'node', term: () => 0 } as const;
-  const transport = new TcpTransport({ identity, clock: systemClock, log: silentLog });
+  const keyFile = join(tmpDir(t), 'key');
+  await makeKeyFile(keyFile);
+  const keys = await readKeyFile(keyFile);
+  const secure = keyedSockets(() => keys);
+  const transport = new TcpTransport({ identity, clock: systemClock, log: silentLog, secure });
   const listener = await transport.listen('127.0.0.1:0', (connection) =>
     connection.serve({ message: () => undefined, closed: () => undefined }),
   );
   t.teardown(() => listener.close());
-  const line = readCommandLine(['update', 'shop', '--cluster', listener.address]);
+  const reach = ['--cluster', listener.address, '--key-file', keyFile];
+  const line = readCommandLine(['update', 'shop', ...reach]);
   const clock = { timer: systemClock.timer.bind(systemClock), now: () => 0, wall: () => 0 };
   let requests = 0;
   const request = async (): Promise<number> => {
