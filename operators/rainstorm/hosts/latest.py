@@ -17,7 +17,7 @@ from ..graph.aggregate import Aggregate
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from ..graph.nodes import Node, Sink
@@ -28,7 +28,10 @@ CALENDAR_YEARS = 400  # after which the Gregorian calendar repeats
 
 
 class LatestLines:
-    def __init__(self, sink: Sink) -> None:
+    """A result that the file `rejects` replaces nothing, as under the engine."""
+
+    def __init__(self, sink: Sink, rejects: Callable[[bytes], bool]) -> None:
+        self._rejects = rejects
         self.path = sink.path
         self.key: Sequence[str] = sink.options.get('keyBy') or _key_of_aggregate(sink)
         self._is_of_query = _is_of_query(sink)
@@ -41,7 +44,8 @@ class LatestLines:
             code = line[1:2] if line[:1] == b'\xff' else b''
             if code in (b'', b'\xff'):
                 result = line[len(code) :]
-                self._lines[self._key_of(result)] = result + b'\n'
+                if not self._rejects(result):
+                    self._lines[self._key_of(result)] = result + b'\n'
             elif code in b'DM':
                 self._lines.pop(self._key_of(line[2:]), None)
             elif code == b'X':

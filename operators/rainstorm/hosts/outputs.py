@@ -77,7 +77,7 @@ class OutputFile:
         if sink.options.get('keep') == 'last':
             from . import latest
 
-            self.table = latest.LatestLines(sink)
+            self.table = latest.LatestLines(sink, self._rejects_result)
         self._partial = f'{path}.{os.getpid()}.partial'
         try:
             os.makedirs(os.path.dirname(path) or '.', exist_ok=True)
@@ -144,15 +144,25 @@ class OutputFile:
 
     def _row(self, values: Sequence[Any]) -> bytes:
         """Empty for a result that fails because it has a formula."""
-        line = csv_line(values)
+        return b'' if self._rejects_row(values) else csv_line(values)
+
+    def _rejects_result(self, result: bytes) -> bool:
+        fields = fields_of(result) if self.format == 'csv' else None
+        if fields is None:
+            return False
+        values = row_values(fields, self.columns, is_selection=True) if self.columns else list(fields.values())
+        return self._rejects_row(values)
+
+    def _rejects_row(self, values: Sequence[Any]) -> bool:
+        """Whether the row fails because it has a formula. It is then counted."""
         if 'spreadsheet' in self._sink.options or not any(map(runs_as_formula, values)):
-            return line
+            return False
         if not self.rejected:
-            shown = line.decode('utf-8', 'replace').rstrip()[:200]
+            shown = csv_line(values).decode('utf-8', 'replace').rstrip()[:200]
             remedy = 'pass spreadsheet=True to to() to escape such cells, or False to write them as they are'
             say(f'{self.path} lacks the rows with a cell that a spreadsheet would run, such as {shown!r}; {remedy}')
         self.rejected += 1
-        return b''
+        return True
 
 
 def _known_columns(sink: Sink, inputs: Sequence[tuple[Source, str]]) -> Sequence[str]:
