@@ -33,6 +33,8 @@ function deleteInput(place: Place): void {
   feed(place.dir, 0, 0);
 }
 
+const WITHOUT_INPUT = { prepare: deleteInput, options: ['--on-gap=skip'] };
+
 const missing = missingTool();
 
 testUnless(missing, 'queries continue on a patch release, and with another hash()', async (t) => {
@@ -51,7 +53,7 @@ testUnless(
     t.false(stdout.includes(ORIGINAL_HASH_OF_ONE));
     for (const name of scaled(['partitioned-from-now'], Object.keys(JOBS))) {
       const checksItsFile = JOBS[name].end === 'savepoint';
-      await continueJob(t, name, checksItsFile ? {} : { prepare: deleteInput });
+      await continueJob(t, name, checksItsFile ? {} : WITHOUT_INPUT);
     }
   },
   SERIAL,
