@@ -28,6 +28,14 @@ export interface SavedContents {
   /** The id of the saved job's sink. */
   readonly writer: string;
   readonly fingerprint: SinkFingerprint | undefined;
+  /** The id of the scheduled load whose mark is wanted. */
+  readonly load?: string | undefined;
+}
+
+/** What the latest run of a scheduled load has recorded beside a table (`sql/load-mark.ts`). */
+export interface LoadMark {
+  readonly run: number;
+  readonly hasRows: boolean;
 }
 
 export interface ContentsFound {
@@ -37,4 +45,5 @@ export interface ContentsFound {
   readonly knowsWriter: boolean;
   /** Whether it has taken other results than those up to the savepoint; null if that does not show. */
   readonly hasMoved: boolean | null;
+  readonly mark?: LoadMark | null;
 }

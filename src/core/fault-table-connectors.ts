@@ -77,6 +77,26 @@ export const connectorFaults = {
     exit: 2,
     says: '{url} lacks what the previous run wrote, as after a deletion or a restore from a backup; to load all input again, {reload}; to add only the new input, pass --restart',
   },
+  LOADED_INPUT_GONE: {
+    domain: 'user',
+    exit: 2,
+    says: '{gone}, so this run would replace the running totals in {url} by partial ones; to continue them, repeat the command of the earlier runs; to start over from the input that is left, pass --restart',
+  },
+  LOAD_HISTORY_OUTDATED: {
+    domain: 'user',
+    exit: 2,
+    says: '{url} was written by runs of {name} that its data directory does not know, as after a restore from a backup, so input could be loaded twice or left out of totals; use the current data directory; to load all input again, {reload}; to continue from this directory, to which the input of those runs is new, pass --restart once',
+  },
+  LOOKUP_TABLE_GREW: {
+    domain: 'user',
+    exit: 2,
+    says: "{file} is new in the lookup table {table}, and its rows would not match the records of earlier runs; if they need not, give the join reload='1h' or pass --stateless; if they must, join by time with before= and after=, or use a SQL JOIN, and load all input again",
+  },
+  RUN_STATE_DISCARDED: {
+    domain: 'user',
+    exit: 2,
+    says: 'this run would discard the totals, joins or open windows that earlier runs of {name} have kept; to continue them, {undo}; to load all input again, {reload}; to discard them, pass {drop} once',
+  },
   EXPORT_EXISTS: {
     domain: 'user',
     exit: 2,
@@ -90,7 +110,7 @@ export const connectorFaults = {
   RUN_STATE_MISSING: {
     domain: 'user',
     exit: 2,
-    says: '{name} cannot continue its earlier runs: {problem}; to load all input again, {reload}; if the input of each run is complete by itself, pass --stateless',
+    says: '{name} cannot continue its earlier runs: {problem}; to load all input again, {reload}; if the input of each run is complete by itself, pass --stateless{andDrop}',
   },
   TABLE_HAS_ROWS: {
     domain: 'user',

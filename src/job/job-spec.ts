@@ -168,6 +168,8 @@ export interface JobSpec {
   readonly tableGeneration?: number | undefined;
   /** Only for a scheduled run that keeps its state: through how many earlier runs that state has passed. */
   readonly stateGeneration?: number | undefined;
+  /** Identifies a series of scheduled runs by its first job, and counts them. Any other run only passes it on. */
+  readonly load?: { readonly id: string; readonly run: number } | undefined;
   /** What the job was started from, set on submission. `generation` counts the savepoints in its ancestry. */
   readonly savepoint?: { readonly id: string; readonly generation: number } | undefined;
 }

@@ -172,6 +172,7 @@ const storedJob = z.strictObject({
   sqlVersion: z.string().optional(),
   dataFormat: z.literal(4).optional(),
   stateGeneration: z.int().min(0).optional(),
+  load: z.strictObject({ id: z.string(), run: z.int().min(1) }).optional(),
   savepoint: z.strictObject({ id: z.string(), generation: z.int().min(1) }).optional(),
   sink: storedSink.optional(),
   sinks: z

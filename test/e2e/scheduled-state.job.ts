@@ -1,5 +1,6 @@
 /** A scheduled run continues the totals, joins, deduplication and windows of the runs before it. */
-import { copyFileSync, rmSync } from 'node:fs';
+import { appendFileSync, copyFileSync, cpSync, renameSync, rmSync } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { oneLine } from '../helpers/one-line.ts';
 import { Place } from './helpers/place.ts';
@@ -39,6 +40,11 @@ class Load {
   async gives(rows: string[], ...options: string[]): Promise<void> {
     await this.place.done(this.#t, [...this.#words, ...options]);
     this.#t.deepEqual(this.rows, rows);
+  }
+
+  /** Runs the job once with another output. */
+  runTo(url: string, ...options: string[]): ReturnType<Place['run']> {
+    return this.place.run([...this.#words.with(-1, url), ...options]);
   }
 
   async fails(code: number, message: RegExp, ...options: string[]): Promise<void> {
@@ -85,7 +91,8 @@ test.serial('totals are never replaced by a part after runs without state', asyn
   const load = new Load(t, TOTALS, UPSERTED);
   await load.add('shop,n', 'a,1').gives(['a 1'], '--stateless');
   await load.add('shop,n', 'a,2').gives(['a 3']);
-  await load.add('shop,n', 'b,4').gives(['a 3', 'b 4'], '--stateless');
+  await load.add('shop,n', 'b,4').fails(2, /would discard the totals/, '--stateless');
+  await load.gives(['a 3', 'b 4'], '--stateless', '--drop-state', 'sql');
   rmSync(load.place.path('in/1.csv'));
   await load.add('shop,n', 'a,8').fails(2, /kept no state.*--drop-state.*--stateless/);
   t.deepEqual(load.rows, ['a 3', 'b 4']);
@@ -194,4 +201,93 @@ test.serial('a database that lacks the previous run is refused', async (t) => {
   rmSync(database);
   await load.fails(2, /lacks what the previous run wrote/);
   await load.gives(['a 1', 'b 2', 'c 3'], '--replace-rows');
+});
+
+test.serial('a data directory that lacks the previous run is refused', async (t) => {
+  const load = new Load(t, "FROM 'in'", APPENDED);
+  const [data, backup] = ['data', 'backup'].map((name) => load.place.path(name));
+  await load.add('shop,n', 'a,1').gives(['a 1'], '--data', data);
+  cpSync(data, backup, { recursive: true });
+  await load.add('shop,n', 'b,2').gives(['a 1', 'b 2'], '--data', data);
+  rmSync(data, { recursive: true });
+  renameSync(backup, data);
+  await load.place.done(t, ['run', 'load.sql', '--data', data]); // a trial
+  await load.fails(2, /data directory does not know.*--restart/, '--data', data);
+  rmSync(load.place.path('in/2.csv'));
+  await load.gives(['a 1', 'b 2'], '--data', data, '--restart');
+  await load.add('shop,n', 'c,3').gives(['a 1', 'b 2', 'c 3'], '--data', data);
+});
+
+test.serial('totals are refused if their table was emptied, except by the query', async (t) => {
+  const load = new Load(t, `${TOTALS} HAVING sum(n) < 10`, UPSERTED);
+  await load.add('shop,n', 'a,1').gives(['a 1']);
+  await load.add('shop,n', 'a,10').gives([]);
+  await load.add('shop,n', 'b,2').gives(['b 2']);
+  const database = new DatabaseSync(load.place.path('shop.db'));
+  database.exec('DELETE FROM t');
+  database.close();
+  await load.add('shop,n', 'c,3').fails(2, /lacks what the previous run wrote.*--replace-rows/);
+  await load.gives(['b 2', 'c 3'], '--replace-rows');
+});
+
+test.serial('a run that starts over does not replace totals by a part', async (t) => {
+  const load = new Load(t, TOTALS, UPSERTED);
+  const forgetful = UPSERTED.replace('again=new-files&', '');
+  await load.add('shop,n', 'a,1', 'b,2').gives(['a 1', 'b 2']);
+  appendFileSync(load.place.path('in/1.csv'), 'b,4\n');
+  t.is((await load.runTo(forgetful)).code, 0); // no row is gone
+  await load.gives(['a 1', 'b 6']);
+
+  load.place.write('in/1.csv', 'shop,n\na,7\n');
+  await load.fails(2, /1\.csv has changed.*running totals/, '--overwrite');
+  rmSync(load.place.path('in/1.csv'));
+  load.add('shop,n', 'a,10');
+  t.regex(oneLine((await load.runTo(forgetful)).stderr), /1\.csv is gone.*running totals/);
+  await load.fails(2, /1\.csv is gone.*running totals/, '--overwrite');
+  t.is((await load.runTo('trial.jsonl', '--overwrite')).code, 0);
+  await load.gives(['a 11', 'b 6']);
+});
+
+test.serial('the advice to reload says which files are gone', async (t) => {
+  const load = new Load(t, TOTALS, UPSERTED);
+  await load.add('shop,n', '1,1', '2,2').gives(['1 1', '2 2']);
+  rmSync(load.place.path('in/1.csv'));
+  load.add('shop,n', '1,0.5', 'x,3');
+  await load.fails(1, /--restart.*loses any input that is gone.*pass --replace-rows/);
+  const wider = ['--types=shop=VARCHAR,n=DOUBLE', '--restart'];
+  await load.fails(2, /put its files back \(the loaded file in.1\.csv is gone\)/, ...wider);
+  const { stderr } = await load.runTo(UPSERTED, ...wider, '--replace-rows');
+  t.regex(oneLine(stderr), /1\.csv is gone, so this reload lacks those rows/);
+  t.deepEqual(load.rows, ['1 0.5', 'x 3']);
+});
+
+test.serial('an open window and its watermark go only with --drop-state', async (t) => {
+  const windows = "tumble(timed('in', 'ts'), ts, INTERVAL '1 day')";
+  const query = `SELECT day(window_start), count(*) FROM ${windows} GROUP BY window_start`;
+  const load = new Load(t, query, APPENDED);
+  await load.add('ts,n', '2020-03-01 10:00:00,1', '2020-11-01 10:00:00,1').gives(['1 1']);
+  load.add('ts,n', '2020-03-02 10:00:00,1', '2020-03-03 10:00:00,1');
+  await load.fails(2, /would discard .* open windows.*--drop-state sql/, '--stateless');
+  await load.fails(1, /behind the watermark 2020-11-01T10:00:00.*--drop-state sql.*in timed\(\)/);
+  await load.gives(['1 1', '2 1'], '--drop-state', 'sql');
+});
+
+test.serial('a Python join must say that a folder with new files is only a table', async (t) => {
+  const script = `import rainstorm
+rows = rainstorm.csv('in')
+
+@rows.join(rainstorm.csv('shops'), key='shop')
+def located(row, shop):
+    return {'city': shop.city, 'n': row.n}
+
+rows.run()
+`;
+  const load = new Load(t, script, APPENDED, 'load.py');
+  load.place.write('shops/1.csv', 'shop,city\na,Oslo\n');
+  await load.add('shop,n', 'a,1').gives(['Oslo 1']);
+  await load.add('shop,n', 'a,2', 'b,2').gives(['Oslo 1', 'Oslo 2']);
+  load.place.write('shops/2.csv', 'shop,city\nb,Rome\n');
+  await load.add('shop,n', 'b,3').fails(2, /2\.csv is new in the lookup table shops.*reload=/);
+  load.place.write('load.py', script.replace("key='shop'", "key='shop', reload='1h'"));
+  await load.gives(['Oslo 1', 'Oslo 2', 'Rome 3']);
 });

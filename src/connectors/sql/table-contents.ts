@@ -9,6 +9,7 @@
 import { isUpsert, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { ContentsFound, SavedContents, SinkFingerprint } from '../sink-contents.ts';
+import { readLoadMark } from './load-mark.ts';
 import type { SqlTable } from './sql-table.ts';
 
 type Context = ConnectorContext<unknown, SinkSpec>;
@@ -90,6 +91,7 @@ async function compare(table: ReadableTable, saved: SavedContents): Promise<Cont
     isEmpty: await isEmpty(table),
     knowsWriter: delivered !== null,
     hasMoved: isContinued || hasDeliveredMore,
+    ...(saved.load !== undefined && { mark: await readLoadMark(table, saved.load) }),
   };
 }
 

@@ -29,6 +29,7 @@ import type { BatchLimits, DeliveryBatch, Destination, Rejection } from '../dest
 import { failed } from '../external/errors.ts';
 import { RowRejected } from '../types/row.ts';
 import { sizeOf } from './batch-writer.ts';
+import { markRows } from './load-mark.ts';
 import {
   type Ending,
   type SqlTable,
@@ -135,6 +136,7 @@ class TableDestination implements Destination {
     }
     try {
       await this.#writer.blaming(batch, () => this.#finishDeletions());
+      await markRows(this.#writer.context, table);
       await (ending === 'commit' ? table.commit() : table.rehearseCommit([table.id]));
     } catch (error) {
       if (!(error instanceof RowRejected)) throw error;

@@ -5,9 +5,11 @@
  *
  * These tables must equal their results, so a rejected row fails the job.
  */
+
 import type { DeliveryBatch, GroupDestination } from '../destination.ts';
 import { RowRejected } from '../types/row.ts';
 import { inForeignKeyOrder } from './foreign-key-order.ts';
+import { markRows } from './load-mark.ts';
 import { type Ending, TransactionRejected, withEarlyAlterations } from './sql-table.ts';
 import { type TableBatch, type TableSink, TableWriter } from './table-writer.ts';
 
@@ -79,6 +81,7 @@ class TableGroup implements GroupDestination {
       const replaced = tables.map(({ writer }) => writer.table.id);
       return lead.table.rehearseCommit(replaced).catch(failingJob(tables[0]));
     }
+    for (const { writer } of tables) await markRows(writer.context, writer.table);
     await lead.table.commit().catch(failingJob(tables[0]));
     for (const { writer } of tables) await writer.committed();
   }

@@ -14,6 +14,7 @@ import { RowReader, RowRejected } from '../types/row.ts';
 import { advanceEach } from './advance-each.ts';
 import { BatchWriter, LOADED_ROWS_MIN, type RowRules, sizeOf } from './batch-writer.ts';
 import { Deletions } from './deletions.ts';
+import { markRun } from './load-mark.ts';
 import { readAhead } from './read-ahead.ts';
 import type { SinkMemory } from './sink-memory.ts';
 import { BeginAgain, type ProgressStep, type SqlTable } from './sql-table.ts';
@@ -98,7 +99,10 @@ export class TableWriter {
          ON CONFLICT (writer) DO NOTHING RETURNING writer`,
         [id, jobName, epoch],
       );
-      if (inserted.length > 0) await takeOver(context, table);
+      if (inserted.length > 0) {
+        await takeOver(context, table);
+        await markRun(context, table);
+      }
     }
     const [row] = await table.query(
       `UPDATE ${table.progress} SET epoch = CASE WHEN epoch > $2 THEN epoch ELSE $2 END

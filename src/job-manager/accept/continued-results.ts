@@ -19,6 +19,8 @@ import {
   isUpsert,
   type JobPlan,
   type JobSpec,
+  keepsState,
+  ownsRows,
   readsNewFiles,
   sinkSpecs,
   sinksOf,
@@ -28,24 +30,13 @@ import { deliveredUrls } from '../resolve/external-systems.ts';
 import { outputLength } from '../results/markers.ts';
 import { sinkWithFileOf } from '../runs/accept-destination.ts';
 import type { AcceptedSinks } from '../runs/accept-sinks.ts';
-import { reloadOption, withoutOptions } from '../runs/row-holders.ts';
+import { withoutOptions } from '../runs/row-holders.ts';
 import { removeFile } from '../stored/job-disk.ts';
-import { stateMissing } from './earlier-state.ts';
+import { dropOptions, stateMissing } from './earlier-state.ts';
 import { unread } from './input-review.ts';
 import type { StateNeed } from './state-needs.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
-
-/** For messages: how a scheduled job reads all input again. */
-export function reloadAdvice(spec: JobSpec): string {
-  if (readsNewFiles(spec)) return `pass ${reloadOption(spec, sinkSpecs(spec)[0])}`;
-  return "reset the group's offsets, empty the output, and pass --overwrite once";
-}
-
-/** For messages: how a job discards all of its state, and still reads only new input. */
-function dropAdvice({ steps }: StateNeed): string {
-  return `to start with empty state, pass ${steps.map((step) => `--drop-state ${step}`).join(' ')} once`;
-}
 
 /** An export of a topic's new messages must not replace the previous one. @throws EXPORT_EXISTS */
 export async function checkExports(
@@ -62,34 +53,64 @@ export async function checkExports(
   }
 }
 
-/** Each run leaves a progress row beside its table, which a deleted or restored database lacks. @throws LOADED_ROWS_GONE */
+/** The runs before a job, as far as its data directory knows them. */
+export interface KnownRuns {
+  readonly previous: JobPlan;
+  /** It has used up its input. */
+  readonly hasRead: boolean;
+  /** The job continues their state. */
+  readonly hasState: boolean;
+  readonly reload: string;
+}
+
+/**
+ * Each run leaves a progress row beside its table, which a deleted or restored database lacks. The mark of the load
+ * shows if the table was emptied, or has been written by runs that the data directory does not know.
+ * @throws LOADED_ROWS_GONE, LOAD_HISTORY_OUTDATED
+ */
 export async function checkTables(
   { fs, host }: { readonly fs: FileSystem; readonly host: ConnectorHost },
   job: Job,
-  previous: JobPlan,
+  { previous, hasRead, hasState, reload }: KnownRuns,
 ): Promise<void> {
+  const { name } = job.spec;
+  const { load } = previous.spec;
   const delivered = await deliveredUrls(fs, previous);
   for (const output of sinksOf(job)) {
     const { sink } = output;
-    const before = sinksOf(previous).find((each) => each.sink.file === sink.file);
-    const isKnown = before !== undefined && delivered.includes(sink.file);
-    if (!isKnown || !isTable(sink) || sink.connector?.plugin !== undefined) continue;
-    const writer = boundSink(writersOf(before)[0])?.id ?? '';
+    const url = sink.file;
+    if (!isTable(sink) || sink.connector?.plugin !== undefined) continue;
+    const before = sinksOf(previous).find((each) => each.sink.file === url);
+    const isKnown = hasRead && before !== undefined && delivered.includes(url);
+    if (!isKnown && load === undefined) continue;
+    const writer = (before && boundSink(writersOf(before)[0])?.id) ?? '';
     const saved = { savepoint: previous.id, takenAt: 0, writer, fingerprint: undefined };
-    if ((await compareSink(output, saved, host))?.knowsWriter === false)
-      throw fault('LOADED_ROWS_GONE', { url: sink.file, reload: reloadAdvice(job.spec) });
+    const found = await compareSink(output, { ...saved, load: load?.id }, host);
+    if (found === null) continue;
+    const isReplaced = isUpsert(sink) || ownsRows(sink);
+    const isEmptied = hasState && isReplaced && found.isEmpty && found.mark?.hasRows === true;
+    if (isEmptied || (isKnown && !found.knowsWriter))
+      throw fault('LOADED_ROWS_GONE', { url, reload });
+    // Without state, an upsert may be repeated, and a consumer group has its own offsets.
+    const needsHistory = keepsState(job.spec) || (readsNewFiles(job.spec) && !isReplaced);
+    if (needsHistory && (found.mark?.run ?? 0) > (load?.run ?? 0))
+      throw fault('LOAD_HISTORY_OUTDATED', { name, url, reload });
   }
 }
 
 /** A run with state writes only the results that change, so its upserts need the rows of `saved`. @throws RUN_STATE_MISSING */
-export function checkUpserts(spec: JobSpec, saved: JobSpec, destinations: AcceptedSinks): void {
+export function checkUpserts(
+  spec: JobSpec,
+  destinations: AcceptedSinks,
+  { saved, reload }: { readonly saved: JobSpec; readonly reload: string },
+): void {
   const written = sinkSpecs(saved).map(({ file }) => withoutOptions(file));
   const lacking = sinkSpecs(spec).find((sink, index) => {
     const isKept = sink.connector !== undefined || destinations[index].earlier.kind === 'append';
     return isUpsert(sink) && !(isKept && written.includes(withoutOptions(sink.file)));
   });
   if (lacking !== undefined)
-    throw stateMissing(spec, `${lacking.file} lacks their results`, reloadAdvice(spec));
+    throw stateMissing(spec, `${lacking.file} lacks their results`, { reload, saved });
 }
 
 /**
@@ -101,7 +122,11 @@ export function checkUpserts(spec: JobSpec, saved: JobSpec, destinations: Accept
 export async function startWithoutState(
   fs: FileSystem,
   job: Job,
-  { need, seen }: { readonly need: StateNeed; readonly seen: SeenFiles | null },
+  {
+    need,
+    seen,
+    reload,
+  }: { readonly need: StateNeed; readonly seen: SeenFiles | null; readonly reload: string },
 ): Promise<string[]> {
   const { spec } = job;
   const sinks = sinkSpecs(spec);
@@ -110,8 +135,8 @@ export async function startWithoutState(
     return [`earlier runs kept no state for ${steps}, so this one reads all files again`];
   if (!need.hasJoin && !sinks.some(isUpsert))
     return [`earlier runs kept no state for ${steps}, so it starts empty`];
-  const problem = `they kept no state for ${steps}; ${dropAdvice(need)}`;
-  throw stateMissing(spec, problem, reloadAdvice(spec));
+  const problem = `they kept no state for ${steps}; to start with empty state, pass ${dropOptions(need.steps)} once`;
+  throw stateMissing(spec, problem, { reload, saved: null });
 }
 
 /** Makes the job read each content that was loaded once more. False if one of them is gone. */

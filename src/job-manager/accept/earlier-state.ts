@@ -21,6 +21,7 @@ import {
   walFileName,
 } from '../../job/index.ts';
 import { storedState } from '../../worker/index.ts';
+import { keepsRows } from '../runs/row-holders.ts';
 import { matchSources } from '../savepoints/restore-sources.ts';
 import { StateRestore } from '../savepoints/restore-state.ts';
 import {
@@ -32,8 +33,8 @@ import {
 import type { StateProcessOptions } from '../savepoints/state-process.ts';
 import { storeBytes } from '../savepoints/take-savepoint.ts';
 import { removeFile } from '../stored/job-disk.ts';
-import { checkDropped } from '../update/check-state.ts';
-import { stateNotKept } from './state-needs.ts';
+import { checkDropped, statefulSteps } from '../update/check-state.ts';
+import { STATEFUL_STEPS, stateNotKept } from './state-needs.ts';
 
 /**
  * Stores the state that the job `id` starts with, if there is any.
@@ -82,9 +83,38 @@ export async function runOfEarlierState(fs: FileSystem, id: string): Promise<Job
   return planJob(header.job, decodeJobSpec(header.spec));
 }
 
-/** The error for a run that lacks the state of the earlier ones. */
-export function stateMissing({ name }: JobSpec, problem: string, reload: string): Fault {
-  return fault('RUN_STATE_MISSING', { name, problem, reload });
+/** The run whose state `inheritState` passes on; null if there is none. */
+export async function lastRunWithState(
+  fs: FileSystem,
+  { previous, isRead }: { readonly previous: JobPlan; readonly isRead: boolean },
+): Promise<JobSpec | null> {
+  if (isRead) return keepsState(previous.spec) ? previous.spec : null;
+  return (await runOfEarlierState(fs, previous.id))?.spec ?? null;
+}
+
+/** The queries and Python steps of a run that hold rows. A watermark alone is no loss. */
+export function stepsWithState(saved: JobSpec): string[] {
+  const queries = (saved.queries ?? []).filter(keepsRows).map(({ step }) => step);
+  const steps = statefulSteps(saved).filter(({ kind }) => STATEFUL_STEPS.includes(kind));
+  return [...new Set([...queries, ...steps.map(({ name }) => name)])];
+}
+
+/** For messages: the options that discard the state of these steps. */
+export function dropOptions(steps: readonly string[]): string {
+  return steps.map((step) => `--drop-state ${step}`).join(' ');
+}
+
+/** The error for a run that lacks the state of the earlier ones, or cannot use that of `saved`. */
+export function stateMissing(
+  { name }: JobSpec,
+  problem: string,
+  { reload, saved }: { readonly reload: string; readonly saved: JobSpec | null },
+): Fault {
+  const andDrop =
+    saved === null
+      ? ''
+      : `, and once ${dropOptions(stepsWithState(saved))}, which discards its totals and open windows`;
+  return fault('RUN_STATE_MISSING', { name, problem, reload, andDrop });
 }
 
 /**
@@ -100,7 +130,8 @@ export async function seedEarlierState(
   const { fs } = options;
   const saved = await runOfEarlierState(fs, plan.id);
   if (saved === null) return;
-  const refused = (problem: string): Error => stateMissing(plan.spec, problem, reload);
+  const refused = (problem: string): Error =>
+    stateMissing(plan.spec, problem, { reload, saved: saved.spec });
   const origins = matchSources(saved.spec, plan.spec);
   if (origins === null) throw refused('its state is that of other sources');
   checkDropped(dropState, saved.spec, plan.spec);

@@ -19,7 +19,8 @@ import type { KnownJobs } from '../runs/known-jobs.ts';
 import { unsupported } from '../streams/connect-streams.ts';
 import { isAcknowledged, isScheduledLoad } from './continued-sources.ts';
 import { inheritLetters } from './earlier-letters.ts';
-import { inheritState } from './earlier-state.ts';
+import { inheritState, lastRunWithState } from './earlier-state.ts';
+import { type EarlierLoad, sharedSinks } from './loaded-input.ts';
 import { countsAsRead, loadedBy, seenBy } from './seen-by.ts';
 
 const READS_ALL_FILES = warningLine(warning('READS_ALL_FILES', {}));
@@ -38,6 +39,8 @@ interface Inherited {
   /** The previous run has used up its input. */
   readonly isRead: boolean;
   readonly notes: readonly string[];
+  /** What earlier runs have left, even if the job does not inherit it. */
+  readonly earlier: EarlierLoad;
 }
 
 function appendsNewFiles(sink: SinkSpec): boolean {
@@ -80,28 +83,36 @@ export async function inheritHistory(
   }
   const notes = isIncremental || !readsNewFiles(spec) ? [] : [READS_ALL_FILES];
   const newest = known.named(spec.name).at(0);
-  if (newest === undefined || isReset) {
+  const startOver = async (earlier: EarlierLoad): Promise<Inherited> => {
     if (isIncremental) await storeSeen(fs, id, []);
-    return { seen: isIncremental ? new SeenFiles([]) : null, isRead: false, notes };
-  }
+    return { seen: isIncremental ? new SeenFiles([]) : null, isRead: false, notes, earlier };
+  };
+  if (newest === undefined) return startOver({ files: [], saved: null });
 
   const previous = known.planOf(newest.job);
   const loaded = await loadedBy(fs, known, previous);
   const files = await seenBy(fs, previous, loaded);
-  if (isIncremental || files.length > 0) await storeSeen(fs, id, files);
-  const isScheduled = isScheduledLoad({ id, spec });
-  const isRead = countsAsRead(loaded) || (isScheduled && (await isAcknowledged(fs, previous.id)));
-  await inheritLetters(fs, id, { previous, withOwn: isRead });
   const hasReadInput =
     countsAsRead(loaded) || (isScheduledLoad(previous) && (await isAcknowledged(fs, previous.id)));
+  const saved = await lastRunWithState(fs, { previous, isRead: hasReadInput });
+  const earlier = { files, saved };
+  const isScheduled = isScheduledLoad({ id, spec });
+  // A trial that overwrites an output of its own must not cost the load its totals.
+  const isElsewhere = saved !== null && sharedSinks(spec, sinkSpecs(saved)).length === 0;
+  const isTrial = isElsewhere && !isIncremental && !isScheduled;
+  if (isReset && !isTrial) return startOver(earlier);
+
+  if (isIncremental || files.length > 0) await storeSeen(fs, id, files);
+  const isRead = countsAsRead(loaded) || (isScheduled && (await isAcknowledged(fs, previous.id)));
+  await inheritLetters(fs, id, { previous, withOwn: isRead });
   await inheritState(fs, id, { previous, isRead: hasReadInput });
-  if (!isIncremental && !isScheduled) return { seen: null, isRead, notes };
+  if (!isIncremental && !isScheduled) return { seen: null, isRead, notes, earlier };
 
   if (newest.state === 'failed' && isRead)
     notes.push(
       `the previous run failed after it had delivered its results, so its ${isIncremental ? 'files' : 'records'} count as read`,
     );
-  if (!isIncremental) return { seen: null, isRead, notes };
+  if (!isIncremental) return { seen: null, isRead, notes, earlier };
   const certain = files.filter((file) => !file.isInDoubt);
-  return { seen: new SeenFiles(certain), isRead, notes };
+  return { seen: new SeenFiles(certain), isRead, notes, earlier };
 }

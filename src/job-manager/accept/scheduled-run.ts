@@ -8,39 +8,55 @@
 
 import type { SubmitRequest } from '../../api/index.ts';
 import { resolveInputLists } from '../../connectors/index.ts';
+import { fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   earlierStateFileName,
+  isTable,
   type JobPlan,
   type JobSpec,
   keepsState,
+  LOAD_FEATURE,
   planJob,
   sinkSpecs,
+  supportsAll,
 } from '../../job/index.ts';
+import type { Leader } from '../../leader/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import type { ResolvedJob } from '../resolve/passes.ts';
 import { type OpenedJob, type ResolveJobOptions, resolveJob } from '../resolve/resolve-job.ts';
 import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
+import { reloadAdvice } from '../runs/row-holders.ts';
 import { removeFile } from '../stored/job-disk.ts';
-import { refusePartialTables } from '../streams/lookup-tables.ts';
+import { refuseGrownTables, refusePartialTables } from '../streams/lookup-tables.ts';
 import {
   checkExports,
   checkTables,
   checkUpserts,
-  reloadAdvice,
+  type KnownRuns,
   startWithoutState,
 } from './continued-results.ts';
 import { isScheduledLoad, previousQueries } from './continued-sources.ts';
-import { runOfEarlierState, seedEarlierState } from './earlier-state.ts';
+import {
+  dropOptions,
+  runOfEarlierState,
+  seedEarlierState,
+  stepsWithState,
+} from './earlier-state.ts';
 import { type FileChoices, InputReview, skippedBy } from './input-review.ts';
+import { checkTotals, missingFiles } from './loaded-input.ts';
 import { inheritHistory } from './new-files.ts';
 import { resolveWithState, type StatefulRun, type StateNeed, stateNeed } from './state-needs.ts';
 
-type Options = ResolveJobOptions & { readonly fs: FileSystem; readonly known: KnownJobs };
+type Options = ResolveJobOptions & {
+  readonly fs: FileSystem;
+  readonly known: KnownJobs;
+  readonly leader: Leader;
+};
 
-type Command = { readonly id: string } & FileChoices &
-  Partial<Pick<SubmitRequest, 'stateless' | 'dropState' | 'restart' | 'ownOnly'>>;
+type Command = { readonly id: string; readonly overwrite?: boolean | undefined } & FileChoices &
+  Partial<Pick<SubmitRequest, 'stateless' | 'dropState' | 'restart' | 'replaceRows' | 'ownOnly'>>;
 
 export interface FreshRun {
   readonly command: Command;
@@ -57,36 +73,75 @@ export interface FreshRun {
 export async function resolveRun(
   options: Options,
   run: FreshRun,
-): Promise<ResolvedJob & { readonly skipsSeen: boolean }> {
+): Promise<ResolvedJob & { readonly skipsSeen: boolean; readonly reload: string }> {
   const { fs, known } = options;
   const { command, spec, written, destinations, isReset } = run;
   const { id, requireUnchanged = false } = command;
   const inherited = await inheritHistory(options, { id, spec, written, requireUnchanged }, isReset);
-  const { seen } = inherited;
+  const { seen, earlier } = inherited;
   const previous = isReset ? null : known.newest(spec.name);
   const review = seen && new InputReview(seen, await skippedBy(fs, previous), command);
   const listed = await resolveInputLists(fs, id, spec, review);
-  if (seen !== null) await refusePartialTables({ id, spec: listed.spec }, run.job.streams, fs);
+  const listedJob = { id, spec: listed.spec };
+  if (seen !== null) await refusePartialTables(listedJob, run.job.streams, fs);
+  if (previous !== null && seen?.isEmpty === false && !command.stateless)
+    await refuseGrownTables(listedJob, run.job.streams, { previous, fs });
   const job = { ...run.job, previous: previousQueries(known, spec.name) };
   const bounded = await resolveJob(id, job, listed.spec.sources, options);
   const skipsSeen = seen !== null;
-  const hasRead = previous !== null && inherited.isRead;
-  if (hasRead && command.restart !== true)
-    await checkEarlierResults(options, run, { bounded: bounded.spec, previous, skipsSeen });
+  const isScheduled = skipsSeen || isScheduledLoad({ id, spec: bounded.spec });
+  const mayStartOver = command.restart || command.replaceRows || options.isRebuild;
+  if ((isReset || !isScheduled) && !mayStartOver)
+    await checkTotals(fs, { id, spec: bounded.spec }, earlier, command.overwrite === true);
 
+  const loaded = skipsSeen || command.replaceRows ? earlier.files : [];
+  const missing = await missingFiles(fs, listedJob, { loaded, isListed: skipsSeen });
+  const reload = reloadAdvice(bounded.spec, missing);
   const stateless = { id, job, listed: listed.spec, bounded: bounded.spec, skipsSeen };
   const stateful = command.stateless ? null : await withState(options, command, stateless);
   const resolved = stateful?.resolved ?? bounded;
+  const hasRead = previous !== null && inherited.isRead;
+  if (previous !== null && isScheduled && command.restart !== true) {
+    const runs = { previous, hasRead, hasState: Boolean(stateful?.saved), reload };
+    await checkEarlierResults(options, { ...run, spec: resolved.spec }, runs, skipsSeen);
+  }
   review?.check(resolved.spec);
   const notes = [...inherited.notes, ...listed.notes];
+  if (isReset && missing !== null) notes.push(`${missing}, so this reload lacks those rows`);
   const hasLoaded = seen === null ? hasRead && isScheduledLoad(previous) : !seen.isEmpty;
-  if (stateful?.saved) {
-    checkUpserts(resolved.spec, stateful.saved, destinations);
-  } else if (stateful !== null && hasLoaded && !dropsAll(command, stateful.need)) {
-    const { need } = stateful;
-    notes.push(...(await startWithoutState(fs, { id, spec: resolved.spec }, { need, seen })));
+  if (stateful === null) {
+    if (isScheduled) await discardState(fs, command, reload);
+  } else if (stateful.saved !== null) {
+    checkUpserts(resolved.spec, destinations, { saved: stateful.saved, reload });
+  } else if (hasLoaded && !dropsAll(command, stateful.need.steps)) {
+    const lacking = { need: stateful.need, seen, reload };
+    notes.push(...(await startWithoutState(fs, { id, spec: resolved.spec }, lacking)));
   }
-  return { ...resolved, notes: [...notes, ...resolved.notes], skipsSeen };
+  const numbered = withRunNumber(options, { id, spec: resolved.spec }, isScheduled);
+  return { ...resolved, spec: numbered, notes: [...notes, ...resolved.notes], skipsSeen, reload };
+}
+
+/** Counts a scheduled run. Its tables record the number (`connectors/sql/load-mark.ts`). */
+function withRunNumber(
+  { known, leader }: Options,
+  { id, spec }: Pick<JobPlan, 'id' | 'spec'>,
+  isScheduled: boolean,
+): JobSpec {
+  if (!leader.nodes().every((node) => supportsAll(node, [LOAD_FEATURE]))) return spec;
+  const load = known.newest(spec.name)?.spec.load;
+  if (!isScheduled || !sinkSpecs(spec).some(isTable)) return load ? { ...spec, load } : spec;
+  return { ...spec, load: { id: load?.id ?? id, run: (load?.run ?? 0) + 1 } };
+}
+
+/** A scheduled run that keeps no state ends the one that it has inherited. @throws RUN_STATE_DISCARDED */
+async function discardState(fs: FileSystem, command: Command, reload: string): Promise<void> {
+  const saved = await runOfEarlierState(fs, command.id);
+  if (saved === null) return;
+  const steps = stepsWithState(saved.spec);
+  if (dropsAll(command, steps)) return removeFile(fs, earlierStateFileName(command.id));
+  const undo = command.stateless ? 'leave out --stateless' : 'undo the change';
+  const { name } = saved.spec;
+  throw fault('RUN_STATE_DISCARDED', { name, undo, reload, drop: dropOptions(steps) });
 }
 
 /** The job as one that keeps its state, and the run whose state it starts with. Null if it needs none. */
@@ -98,39 +153,47 @@ async function withState(
   const { id, job, bounded, skipsSeen } = run;
   const likely = stateNeed(bounded, job, skipsSeen);
   if (likely === null) return null;
-  if (dropsAll(command, likely)) await removeFile(options.fs, earlierStateFileName(id));
+  if (dropsAll(command, likely.steps)) await removeFile(options.fs, earlierStateFileName(id));
   const saved = (await runOfEarlierState(options.fs, id))?.spec ?? null;
   const resolved = await resolveWithState(options, { ...run, need: likely, saved });
   const need = stateNeed(resolved.spec, job, skipsSeen);
   return need && { resolved, need, saved };
 }
 
-function dropsAll({ dropState = [] }: Command, { steps }: StateNeed): boolean {
+function dropsAll({ dropState = [] }: Command, steps: readonly string[]): boolean {
   return steps.every((step) => dropState.includes(step));
 }
 
 async function checkEarlierResults(
   options: Options,
-  { command, written, destinations }: FreshRun,
-  { bounded, previous, skipsSeen }: { bounded: JobSpec; previous: JobPlan; skipsSeen: boolean },
+  { command, spec, written, destinations }: FreshRun,
+  runs: KnownRuns,
+  skipsSeen: boolean,
 ): Promise<void> {
   const { fs } = options;
-  const job = { id: command.id, spec: bounded };
-  const continuesGroup = isScheduledLoad(job) && isScheduledLoad(previous);
+  const { previous, hasRead } = runs;
+  const job = { id: command.id, spec };
+  const continuesGroup = hasRead && isScheduledLoad(job) && isScheduledLoad(previous);
   // `-o` replaces its file by default, but a job file has asked for it.
   const mayReplace =
     !command.ownOnly && sinkSpecs(written).every(({ again }) => again === 'replace');
   if (continuesGroup && !mayReplace) await checkExports(fs, job, { previous, destinations });
-  if (continuesGroup || skipsSeen)
-    await checkTables({ fs, host: connectorHost(options, job.id) }, job, previous);
+  const host = connectorHost(options, job.id);
+  await checkTables({ fs, host }, job, {
+    ...runs,
+    hasRead: continuesGroup || (hasRead && skipsSeen),
+  });
 }
 
-/** Gives a job whose spec is complete the state that it has inherited, if it keeps any. */
+/**
+ * Gives a job whose spec is complete the state that it has inherited, if it keeps any.
+ * @param reload for messages, how to load all input again
+ */
 export async function continueState(
   options: Options,
   { id, dropState }: Pick<Command, 'id' | 'dropState'>,
   spec: JobSpec,
+  reload = reloadAdvice(spec, null),
 ): Promise<void> {
-  if (!keepsState(spec)) return;
-  await seedEarlierState(options, planJob(id, spec), { dropState, reload: reloadAdvice(spec) });
+  if (keepsState(spec)) await seedEarlierState(options, planJob(id, spec), { dropState, reload });
 }

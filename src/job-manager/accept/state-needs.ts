@@ -28,7 +28,7 @@ import { withLookupTables } from '../streams/lookup-tables.ts';
 import { oneTask } from '../streams/part-settings.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 
-const STATEFUL_STEPS = ['aggregate', 'join', 'process', 'unique'];
+export const STATEFUL_STEPS = ['aggregate', 'join', 'process', 'unique'];
 /** The rule of the operator that holds the table of `lookup()`. */
 const VERSIONED_TABLE = 'keeps the rows of its latest version';
 const LOOKUP_ADVICE = 'to read a table whole in each run, join it with lookup()';

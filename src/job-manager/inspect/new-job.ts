@@ -251,7 +251,7 @@ async function acceptFresh(
   const host = { ...connectorHost(options, id), note: (text: string) => void notes.push(text) };
   const continued = isReset ? resolved.spec : await withContinuedSources(options, checked, host);
   const fitted = await fitSinks(fs, { id, spec: continued }, destinations);
-  await continueState(options, command, fitted.spec);
+  await continueState(options, command, fitted.spec, resolved.reload);
   return { ...fitted, notes };
 }
 

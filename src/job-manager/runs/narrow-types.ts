@@ -20,6 +20,7 @@ import type { JobView } from '../../leader/index.ts';
 import { awaitedTypes } from './awaited-types.ts';
 import { listed, obstaclesToNewRun } from './obstacles.ts';
 import { declaredTypes, type Files, hasWritten, namedSavepoint, writtenSinks } from './rebuild.ts';
+import { reloadAdvice } from './row-holders.ts';
 
 const UNDO_MIGRATION =
   'undo the migration and run the same command again, or start over with --restart';
@@ -71,6 +72,9 @@ export async function withObstacle(
 /** `--restart`, with what else the job needs to start over. */
 async function restartOption(fs: Files, plan: JobPlan): Promise<string> {
   const parts = ['--restart'];
+  // The state of earlier runs has the old types too.
+  if ((plan.spec.stateGeneration ?? 0) > 0)
+    return `--restart; starting over loses any input that is gone, and you must also ${reloadAdvice(plan.spec, null)}`;
   if (plan.spec.savepoint !== undefined) parts.push('with --overwrite'); // its sinks are older than it
   if ((await namedSavepoint(fs, plan)) !== undefined) parts.push('without --from');
   const filled: string[] = [];

@@ -18,6 +18,7 @@ import {
   readsNewFiles,
   type SinkSpec,
   type StoredQuery,
+  sinkSpecs,
   sinksOf,
   stepsOfFile,
   withSinks,
@@ -113,6 +114,14 @@ export function reloadOption(spec: JobSpec, { connector }: SinkSpec): string {
   if (isReloadable(spec)) return '--replace-rows once, which first deletes all rows of the table';
   if (connector === undefined) return '--overwrite once, which replaces the output';
   return '--overwrite once, after emptying the output';
+}
+
+/** For messages: how a scheduled job reads all input again. @param missing describes the files that it would lack */
+export function reloadAdvice(spec: JobSpec, missing: string | null): string {
+  if (!readsNewFiles(spec))
+    return "reset the group's offsets, empty the output, and pass --overwrite once";
+  const pass = `pass ${reloadOption(spec, sinkSpecs(spec)[0])}`;
+  return missing === null ? pass : `put its files back (${missing}), and ${pass}`;
 }
 
 /** Whether the user has said that each run adds its results to the earlier ones. */

@@ -30,6 +30,7 @@ from ...sql.api import (
 )
 from ..chunk import FOREVER
 from ..context import UnsupportedError
+from ..stamps import shown_time
 from ..wrong_clocks import SplitCheck, WrongClocks
 from .key_spellings import KeySpellings
 from .originals import RowError
@@ -48,6 +49,10 @@ if TYPE_CHECKING:
 TIME_RANGE = (-9_223_372_022_400_000_000, (1 << 63) - 2)
 _RETRIED_TOO_LATE = 'the row cannot be retried, because the watermark has passed its event time'
 _TOO_LATE = 'the row is behind the watermark; set late in timed() to wait longer, or to leave such rows out'
+_BEHIND_EARLIER_RUN = (
+    'the row is behind the watermark {time}, the newest time of an earlier run; if that is mistyped, correct it and '
+    'reload, or discard it and the open windows with --drop-state {step}; otherwise set late in timed()'
+)
 
 
 class ViewFeeder(TypedTables):
@@ -79,11 +84,19 @@ class ViewFeeder(TypedTables):
     def _late_rule(self, side: int) -> LateRule:
         if not self._spec(side).is_timed:
             return LateRule()
-        problem = '' if self.node.tables[side].has_late else _TOO_LATE
+        problem = '' if self.node.tables[side].has_late else self._lateness(side)
         if self.context.is_retried:  # a dead letter must not vanish
             problem = _RETRIED_TOO_LATE
         holds_watermark = side in self._finished_sides or side in self._scheduled_sides
         return LateRule(holds_watermark, self.closing_bounds(side), problem)
+
+    def _lateness(self, side: int) -> str:
+        """Why a row is rejected. The watermark of a scheduled run stays where the run before it has left it."""
+        is_scheduled = side in self._scheduled_sides
+        watermark = self.state.view.watermarks().get(self._spec(side).name) if is_scheduled else None
+        if watermark is None:
+            return _TOO_LATE
+        return _BEHIND_EARLIER_RUN.format(time=shown_time(watermark), step=self.context.graph.names[self.node])
 
     def _catch_up(self) -> None:
         """At the end of a scheduled run, the watermarks move to the newest rows."""
