@@ -121,7 +121,8 @@ testUnless(
       await send();
       await delivered();
       await cluster.done('savepoint', 'writers', 'saved', '--stop');
-      await cluster.done('verify', 'writers');
+      const { stdout } = await cluster.run('verify', 'writers');
+      t.regex(stdout, /^INCOMPLETE: .* its logs show no violation/m);
       t.is(await count(`${SECOND_WRITERS} AND delivered > 0`), 2);
       await send();
       await cluster.done('run', 'writers.json', '--from', 'saved', '--detach');

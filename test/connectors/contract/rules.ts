@@ -7,6 +7,7 @@ import { until } from '../../helpers/poll.ts';
 
 /** With it, a job fails at the third error in a row. */
 export const RETRY_LIMIT = '200ms';
+const DEAD_LETTERS_CODE = 4;
 
 /** A state of the external system, which a test begins and ends. */
 export interface Trouble {
@@ -55,10 +56,12 @@ class Run {
   readonly running: Running;
   readonly #t: ExecutionContext;
   readonly #pipeline: Pipeline;
+  readonly #expectedCode: number;
   #code: number | null = null;
 
-  constructor(t: ExecutionContext, place: Place, pipeline: Pipeline) {
+  constructor(t: ExecutionContext, place: Place, pipeline: Pipeline, expectedCode = 0) {
     this.#t = t;
+    this.#expectedCode = expectedCode;
     this.#pipeline = pipeline;
     this.running = place.start(pipeline.words);
     void this.running.ended.then(({ code }) => {
@@ -71,7 +74,8 @@ class Run {
   async until(what: string, look: () => boolean | Promise<boolean>): Promise<void> {
     await until(
       async () => {
-        if (this.#code !== null && this.#code !== 0) throw new Error(this.running.stderr());
+        if (this.#code !== null && this.#code !== this.#expectedCode)
+          throw new Error(this.running.stderr());
         return look();
       },
       { what },
@@ -126,7 +130,7 @@ async function withBadRecords(
 ): Promise<DeadLetterLine[]> {
   const good = range(1, setup.count + 1);
   await setup.add([0, ...good.flatMap((id) => [-id, id])]);
-  const run = new Run(t, place, setup);
+  const run = new Run(t, place, setup, DEAD_LETTERS_CODE);
   await run.expect([0, ...good]);
   // A command loses its connection if the job's node exits meanwhile.
   if (setup.isBounded) await run.running.ended;

@@ -68,7 +68,8 @@ async function runBoth(t: ExecutionContext, statements: string, exitCode = 0): P
       t.is(stored.includes(mark), size === 'many', mark);
     places.push(place);
   }
-  await places[1].done(t, ['verify', 'job']);
+  const verified = await places[1].run(['verify', 'job']);
+  t.is(verified.code, exitCode, verified.stderr + verified.stdout);
   return places;
 }
 
