@@ -271,7 +271,8 @@ def check_queries(comparison):
 def check_parquet_types(comparison):
     subprocess.run([LAKE_TOOLS, 'install'], check=True)
     subprocess.run([LAKE_TOOLS, 'run', ROOT / 'test/sdk/spark/parquet_inputs.py'], check=True)
-    query = "SELECT *, typeof(t) AS types, doc IS NULL AS a, nested.j IS NULL AS b FROM 'kinds' t"
+    kinds = "read_parquet('kinds', union_by_name = true)"
+    query = f'SELECT *, typeof(t) AS types, doc IS NULL AS a, nested.j IS NULL AS b FROM {kinds} t'
     check_query(comparison, 'SQL over all Parquet types', query, failed=1, cause=b'text')
 
 

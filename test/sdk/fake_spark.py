@@ -87,6 +87,12 @@ class Storage:
         return Rdd([[row for rows in segments[first::2] for row in rows] for first in range(2)], self.random)
 
 
+def broadcast(job):
+    """Spark pickles the job. Only the function that loads it differs here."""
+    pickle.dumps({**vars(job), 'load': None})
+    return SimpleNamespace(value=job)
+
+
 def run_job(script, files, random, segment_lines, partitions=3, is_short=True, schema=None):
     """Run a script on `files`, as `Storage` takes them. `schema` has the entries of a schema file."""
     graph = graph_of(script)
@@ -97,7 +103,7 @@ def run_job(script, files, random, segment_lines, partitions=3, is_short=True, s
     job.is_short = is_short
     list_inputs(graph, job, storage, {graph.names[source]: [source.path] for source in graph.sources})
     context = SimpleNamespace(
-        broadcast=lambda value: SimpleNamespace(value=value),
+        broadcast=broadcast,
         union=lambda rdds: Rdd([rows for rdd in rdds for rows in rdd.partitions], random),
     )
     flow = Dataflow(graph, job, context, storage, None)

@@ -20,6 +20,27 @@ if TYPE_CHECKING:
     from .query import Query
 
 
+class _ParsedFinder:
+    """Finds the columns of a source that the job may parse. A copy or a pickle of it does not include the graph."""
+
+    def __init__(self, graph: Graph, source: Source) -> None:
+        self._graph = graph
+        self._source = source
+
+    def __call__(self) -> Collection[str]:
+        from .column_uses import parsed_columns
+
+        return parsed_columns(self._graph, self._source)
+
+    def __deepcopy__(self, memo: dict[int, Any]) -> _ParsedFinder:
+        return self
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        from functools import partial
+
+        return partial, (tuple, sorted(self()))
+
+
 class Graph:
     """`variables` are further places, besides each source's module, where the name of a source may be found."""
 
@@ -63,7 +84,7 @@ class Graph:
                 continue
             dialect.needed.update(self.columns_needed(source))
             dialect.queried = source.queried_columns
-            dialect.find_parsed = self._finder_of_parsed(source)
+            dialect.find_parsed = _ParsedFinder(self, source)
             dialect.is_only_queried = self._is_only_queried(source)
             if dialect.decimal == ',':
                 from .column_uses import parsed_columns, read_columns
@@ -74,16 +95,6 @@ class Graph:
                 from .column_uses import declared_texts
 
                 dialect.declared_texts = sorted(declared_texts(self, source))
-
-    def _finder_of_parsed(self, source: Source) -> Callable[[], Collection[str]]:
-        """A plain function, so that a copy of the dialect does not copy the graph."""
-
-        def find() -> Collection[str]:
-            from .column_uses import parsed_columns
-
-            return parsed_columns(self, source)
-
-        return find
 
     def _is_only_queried(self, node: Node) -> bool:
         others = [reader for reader, _ in self.consumers[node] if reader.kind != 'sql']
