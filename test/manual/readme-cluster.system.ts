@@ -23,9 +23,10 @@ testUnless(whyNoSshd(), "the README's job over SSH survives the kill of a node",
   const [, up, run] = present(EXAMPLE.exec(text), 'the README has the example');
   const place = await Provisioned.make(t, 3);
   const nodes = place.addresses.map((address) => `${address}:7070`).join();
+  const there = ['--cluster', nodes, place.keyFlag];
   const untilPrints = async (pattern: RegExp, ...words: string[]): Promise<void> => {
     const prints = async (): Promise<boolean> =>
-      pattern.test((await command(place.home, [...words, '--cluster', nodes])).stdout);
+      pattern.test((await command(place.home, [...words, ...there])).stdout);
     await until(prints, { what: `${words.join(' ')} to print ${pattern}`, deadlineMs: LONG_MS });
   };
   mkdirSync(join(place.home, 'bin'));

@@ -5,6 +5,7 @@ import process from 'node:process';
 import test, { type ExecutionContext } from 'ava';
 import { present, systemClock } from '../../src/core/index.ts';
 import { HostTrust } from '../../src/provision/host-trust.ts';
+import { chooseKey } from '../../src/provision/key-choice.ts';
 import { parseKnownHosts } from '../../src/provision/known-hosts.ts';
 import { Program } from '../../src/provision/program.ts';
 import { RemoteHost } from '../../src/provision/remote-host.ts';
@@ -76,7 +77,8 @@ async function bareHost(t: ExecutionContext, more: readonly string[], ldd = '') 
     ...{ program, restart: false, onlyMissing: false, voters: 1 },
     onProgress: ({ step }) => steps.push(step),
   });
-  return { work, program, steps, far: join(dir, 'far'), server };
+  const key = await chooseKey({ given: null, usual: join(dir, 'cluster.key') });
+  return { work, key, program, steps, far: join(dir, 'far'), server };
 }
 
 for (const [has, sums, compression] of [
@@ -90,18 +92,22 @@ for (const [has, sums, compression] of [
   testUnless(missing, title, async (t) => {
     // shasum is a script of perl
     const more = sums === 'shasum' ? [...has, sums, 'perl'] : [...has, sums];
-    const { work, program, steps, far, server } = await bareHost(t, more);
+    const { work, key, program, steps, far, server } = await bareHost(t, more);
     await work.look();
-    await work.deploy(null);
+    await work.deploy(key);
     t.is(work.action, 'copied');
     t.is(steps.includes('compressing'), compression !== 'plain');
     const there = readFileSync(join(far, 'versions', program.sha256, 'rainstorm'));
     t.true(there.equals(program.bytes));
     t.is(statSync(join(far, 'versions', program.sha256, 'rainstorm')).mode & 0o777, 0o700);
     const sent = (await program.compressed(compression)).bytes.length;
-    t.deepEqual(server.uploads, [sent], 'what was sent is what the host can unpack');
+    t.deepEqual(
+      server.uploads,
+      [key.bytes.length, sent],
+      'what was sent is what the host can unpack',
+    );
     await work.look();
-    await work.deploy(null);
+    await work.deploy(key);
     t.is(work.action, 'copied, up to date', 'its hash was read there');
   });
 }

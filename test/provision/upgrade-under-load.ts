@@ -146,6 +146,7 @@ class LoadedCluster {
       [program],
       ...args,
       `--cluster=${nodes}`,
+      this.place.keyFlag,
     );
     assert.equal(code, 0, stderr);
     return stdout;
@@ -218,7 +219,7 @@ class LoadedCluster {
 
 const SCENARIOS: Readonly<Record<string, (t: ExecutionContext) => Promise<void>>> = {
   async 'three nodes are upgraded'(t) {
-    const cluster = new LoadedCluster(await Provisioned.make(t, 3));
+    const cluster = new LoadedCluster(await Provisioned.withNamedKey(t, 3));
     await cluster.start();
     assert.deepEqual(await cluster.versions(), Array(3).fill(OLD_VERSION));
     await cluster.upgrade();
@@ -226,7 +227,7 @@ const SCENARIOS: Readonly<Record<string, (t: ExecutionContext) => Promise<void>>
   },
 
   async 'one of four nodes does not come back at first'(t) {
-    const place = await Provisioned.make(t, 4);
+    const place = await Provisioned.withNamedKey(t, 4);
     const cluster = new LoadedCluster(place);
     await cluster.start();
     const pids = place.pids();

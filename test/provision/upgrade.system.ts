@@ -29,12 +29,13 @@ testUnless(whyNoSshd(), 'a running job stays exact while three nodes are upgrade
   t.timeout(LONG_MS);
   const place = await Provisioned.make(t, 3);
   const nodes = place.addresses.map((address) => `${address}:7070`).join();
+  const there = ['--cluster', nodes, place.keyFlag];
   const up = async (program: string, ...flags: string[]): Promise<void> => {
     const { code, stderr } = await place.run('up', '--bin', program, ...flags);
     t.is(code, 0, stderr);
   };
   const ask = async (...words: string[]): Promise<string> => {
-    const { code, stdout, stderr } = await command(place.home, [...words, '--cluster', nodes]);
+    const { code, stdout, stderr } = await command(place.home, [...words, ...there]);
     t.is(code, 0, stderr);
     return stdout;
   };

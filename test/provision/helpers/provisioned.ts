@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { ensureKeyFile } from '../../../src/transport/index.ts';
 import { signal } from '../../helpers/process-tree.ts';
 import { type Ended, rainstormCommand, startProcess } from '../../helpers/processes.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
@@ -10,6 +11,8 @@ import { startSshd, type TestSshd } from './sshd.ts';
 const NODE_PORT = 7070;
 /** Generous: other work may have the machine. */
 export const LONG_MS = 400_000;
+/** In the home directory. */
+const DEFAULT_KEY = '.config/rainstorm/cluster.key';
 
 export class Provisioned {
   readonly #t: ExecutionContext;
@@ -41,6 +44,13 @@ export class Provisioned {
     return place;
   }
 
+  /** For an earlier release, whose `up` gives nodes on loopback a key only if one is named. */
+  static async withNamedKey(t: ExecutionContext, count: number): Promise<Provisioned> {
+    const place = await Provisioned.make(t, count, [`keyFile: ${DEFAULT_KEY}`]);
+    await ensureKeyFile(join(place.home, DEFAULT_KEY));
+    return place;
+  }
+
   get addresses(): readonly string[] {
     return this.#sshd.addresses;
   }
@@ -48,6 +58,11 @@ export class Provisioned {
   /** the home directory of whoever provisions, and the directory that commands run in */
   get home(): string {
     return this.#sshd.home;
+  }
+
+  /** For an earlier release, and for a command in the test's own process, which has another home directory. */
+  get keyFlag(): string {
+    return `--key-file=${join(this.home, DEFAULT_KEY)}`;
   }
 
   dir(i: number): string {

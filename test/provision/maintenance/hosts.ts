@@ -31,7 +31,7 @@ export class Hosts {
 
   static async make(t: ExecutionContext, program: string) {
     assert.equal(whyNoSshd(), null);
-    const hosts = new Hosts(await Provisioned.make(t, HOSTS), program);
+    const hosts = new Hosts(await Provisioned.withNamedKey(t, HOSTS), program);
     for (const host of hosts.spares) hosts.place.removeHost(`vm${host + 1}`);
     for (const host of hosts.all) {
       const dir = hosts.place.dir(host);
@@ -61,8 +61,9 @@ export class Hosts {
     return join(this.place.dir(host), 'data');
   }
 
-  get clusterFlag() {
-    return `--cluster=${this.members.map((host) => this.address(host))}`;
+  /** How a command reaches `members`. */
+  flagsFor(members: readonly number[] = this.members) {
+    return [`--cluster=${members.map((host) => this.address(host))}`, this.place.keyFlag];
   }
 
   /** Runs the executable, which must succeed. */
@@ -84,7 +85,8 @@ export class Hosts {
 
   /** The output of a command, which runs in this process so that polling is cheap. */
   async ask(...args: string[]) {
-    const { code, stdout, stderr } = await command(this.place.home, [...args, this.clusterFlag]);
+    const words = [...args, ...this.flagsFor()];
+    const { code, stdout, stderr } = await command(this.place.home, words);
     assert.equal(code, 0, `${args.join(' ')}: ${stderr}`);
     return stdout;
   }
@@ -117,7 +119,7 @@ export class Hosts {
   }
 
   async #view(host: number) {
-    const flags = ['--json', `--cluster=${this.address(host)}`];
+    const flags = ['--json', ...this.flagsFor([host])];
     const members = await command(this.place.home, ['members', ...flags]);
     const voters = await command(this.place.home, ['voters', ...flags]);
     return readView(`vm${host + 1}`, members.stdout, voters.stdout);

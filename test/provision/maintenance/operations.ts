@@ -8,7 +8,7 @@ import type { Workload } from './workload.ts';
 type Operation = (hosts: Hosts, host: number, workload: Workload) => Promise<void>;
 
 async function drain(hosts: Hosts, host: number) {
-  await hosts.run('drain', hosts.address(host), hosts.clusterFlag);
+  await hosts.run('drain', hosts.address(host), ...hosts.flagsFor());
   const remaining = (await hosts.json('tasks')).filter(({ vm }) => vm === hosts.address(host));
   assert.deepEqual(remaining, []);
 }
@@ -54,7 +54,7 @@ export const OPERATIONS: Record<string, Operation> = {
 
   async 'drain and undo'(hosts, host) {
     await drain(hosts, host);
-    await hosts.run('drain', hosts.address(host), '--undo', hosts.clusterFlag);
+    await hosts.run('drain', hosts.address(host), '--undo', ...hosts.flagsFor());
   },
 
   async 'drain and reboot'(hosts, host) {
@@ -71,7 +71,7 @@ export const OPERATIONS: Record<string, Operation> = {
     }
     for (const host of [first, hosts.members.find((other) => other !== first)]) {
       await drain(hosts, host);
-      await hosts.run('leave', `--cluster=${hosts.address(host)}`);
+      await hosts.run('leave', ...hosts.flagsFor([host]));
       await hosts.untilStopped(host);
       hosts.remove(host);
     }

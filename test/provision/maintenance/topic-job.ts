@@ -71,7 +71,7 @@ export class TopicJob {
     const hosts = this.#hosts;
     await this.check();
     await this.#untilRejected();
-    await hosts.run('savepoint', NAME, 'savepoint', '--stop', hosts.clusterFlag);
+    await hosts.run('savepoint', NAME, 'savepoint', '--stop', ...hosts.flagsFor());
     this.#unparsable = 0;
     await this.#submit('--from=savepoint');
     const { stages } = (await hosts.json('jobs')).findLast(({ name }) => name === NAME);
@@ -146,7 +146,7 @@ export class TopicJob {
 
   #submit(...more: string[]) {
     const hosts = this.#hosts;
-    const flags = [`--tasks=${TASKS}`, '--detach', hosts.clusterFlag];
+    const flags = [`--tasks=${TASKS}`, '--detach', ...hosts.flagsFor()];
     return hosts.run('run', `${NAME}.py`, ...flags, ...more);
   }
 

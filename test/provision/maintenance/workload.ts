@@ -45,7 +45,7 @@ export class Workload {
 
   async start() {
     const hosts = this.#hosts;
-    const submit = [hosts.clusterFlag, '--detach'];
+    const submit = [...hosts.flagsFor(), '--detach'];
     const signs = this.#write(
       'signs',
       range(LINES)
