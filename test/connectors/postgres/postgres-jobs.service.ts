@@ -315,7 +315,7 @@ testUnless(
       ALTER TABLE samples ADD due date; ALTER TABLE samples ALTER due SET DEFAULT '2026-05-04'`);
     const changes = await insert(2);
     await place.untilLines(snapshot.length + changes.length);
-    await place.done(t, ['stop', 'typed']);
+    await place.doneWithLetters(t, ['stop', 'typed']);
     t.regex(
       (await place.soon(running)).stderr,
       /cannot convert 'P1M' in the field 'after.span' \(it has months/,
