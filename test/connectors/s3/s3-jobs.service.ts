@@ -153,7 +153,7 @@ s3Test(
     const again = ['run', 'shape.py', 'more.jsonl', '--name', 'more', '--to', `${to}&again=append`];
     const refused = await place.run([...again, '--types', 'n=double']);
     t.regex(refused.stderr, /'n' has the type int64 in the objects that are already there/);
-    await place.done(t, again);
+    await place.doneWithLetters(t, again);
     const added = (await s3.get('typed.parquet/')).filter(
       ({ key }) => !objects.some((old) => old.key === key),
     );
@@ -415,7 +415,7 @@ s3Test('Hive partitions are written to S3, added to and read back', async (t, pl
     'sql',
     `COPY (FROM 'in.jsonl') TO '${s3.url('hive/', options)}' (format 'parquet', partition_by (k))`,
   ];
-  await place.done(t, copy(''));
+  await place.doneWithLetters(t, copy(''));
   t.deepEqual((await s3.get('hive/k')).map(({ key }) => key.split('/')[1]).sort(), [
     'k=__HIVE_DEFAULT_PARTITION__',
     'k=a b',
@@ -423,7 +423,7 @@ s3Test('Hive partitions are written to S3, added to and read back', async (t, pl
   ]);
   const repeated = await place.run([...copy(''), '--name', 'other']);
   t.regex(repeated.stderr, /already has results, such as hive\/k=/);
-  await place.done(t, copy('again=append'));
+  await place.doneWithLetters(t, copy('again=append'));
   const query = `SELECT id, k, count(*) AS n FROM '${s3.url('hive/')}' GROUP BY ALL ORDER BY id`;
   const expected = rows.slice(0, 3).map((row) => `${JSON.stringify({ ...row, n: 2 })}\n`);
   t.is((await place.run(['sql', query])).stdout, expected.join(''));
