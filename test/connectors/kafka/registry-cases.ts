@@ -64,7 +64,7 @@ kafkaTest(
         'value: is not in the wire format of the schema registry',
       ],
     );
-    t.deepEqual(await readAll(t, place, 'counts', { ...source, valueFormat: 'json-schema' }), [
+    t.deepEqual(await readAll(t, place, 'counts', { ...source, valueFormat: 'json-schema' }, 4), [
       '{"count": 9007199254740993}',
     ]);
   },
