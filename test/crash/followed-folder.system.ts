@@ -19,6 +19,8 @@ const SEED = Number(process.env.RAINSTORM_SOAK_SEED ?? 1);
 /** The times of two files tell their order when so much is between them. */
 const TICK_MS = 10;
 const LOGS = 8;
+/** How far the writer gets ahead of the job. Otherwise a slow start leaves hundreds of rotated files. */
+const UNREAD_LINES_MAX = 100;
 const JOB = `
 name: logs
 sources: [{ file: in, follow: true }]
@@ -95,7 +97,7 @@ class LogFolder {
       isDead = true;
     });
     while (!isDead) {
-      this.change();
+      if (this.written().length - this.read().length < UNREAD_LINES_MAX) this.change();
       await sleep(systemClock, between(this.#random, TICK_MS, 60));
       if (isShot && this.read().length > before + 20) await running.kill('SIGKILL');
     }
