@@ -241,33 +241,33 @@ kafkaTest(
 kafkaTest(
   'scheduled totals continue, and a tombstone deletes a row of an earlier run',
   async (t, { client, url, place }) => {
-    await client.create('stock', 1);
-    const source = `${url('stock')}?start=group&group=stock`;
-    const query = `SELECT shop, sum(n) AS n FROM '${source}' AS stock GROUP BY shop`;
+    await client.create('inventory', 1);
+    const source = `${url('inventory')}?start=group&group=stock`;
+    const query = `SELECT shop, sum(n) AS n FROM '${source}' AS inventory GROUP BY shop`;
     const sink = 'sqlite:shop.db/stock?keep=last&keyBy=shop';
     const load = async (...messages: [id: number, n: number | null][]): Promise<number[]> => {
       const value = (id: number, n: number | null) =>
         n === null ? null : JSON.stringify({ id, shop: 'a', n });
       await client.produce(
-        'stock',
+        'inventory',
         messages.map(([id, n]) => ({ key: `${id}`, value: value(id, n), partition: 0 })),
       );
-      await place.done(t, ['sql', query, '--key', 'stock=id', '--name', 'stock', '-o', sink]);
+      await place.done(t, ['sql', query, '--key', 'inventory=id', '--name', 'stock', '-o', sink]);
       return (await sqlite(place.path('shop.db'), 'SELECT n FROM stock')).map(Number);
     };
     t.deepEqual(await load([1, 30], [2, 40]), [70]);
-    await client.call('truncate', 'stock', 0, 2);
+    await client.call('truncate', 'inventory', 0, 2);
     t.deepEqual(await load(), [70]);
     t.deepEqual(await load([3, 5], [1, null]), [45]);
   },
 );
 
 kafkaTest('a second export does not replace the first', async (t, { client, url, place }) => {
-  await client.create('twice', 1);
-  const words = ['sql', `FROM '${url('twice')}?start=group&group=twice'`, '-o', 'ids.jsonl'];
-  await produceIds(client, 'twice', 1);
+  await client.create('exported', 1);
+  const words = ['sql', `FROM '${url('exported')}?start=group&group=twice'`, '-o', 'ids.jsonl'];
+  await produceIds(client, 'exported', 1);
   await place.done(t, words);
-  await produceIds(client, 'twice', 2);
+  await produceIds(client, 'exported', 2);
   t.regex((await place.run(words)).stderr, /ids\.jsonl has messages that an earlier run exported/);
   t.deepEqual(place.lines('ids.jsonl'), ['{"id":1}']);
   await place.done(t, [...words, '--overwrite']);
