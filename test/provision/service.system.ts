@@ -91,7 +91,7 @@ testUnless(
     t.deepEqual([units('f'), units('l')], ['2', '0'], 'the units are installed, but disabled');
 
     shell(
-      'systemd-run -q -u mine -p WorkingDirectory=/srv sh -c "cd 100*; exec /opt/rainstorm node --data data"',
+      'systemd-run -q -u mine -p WorkingDirectory=/srv sh -c "cd 100*; exec /opt/rainstorm node --data data --key-file cluster.key"',
     );
     const isListening = () => shell('ss -Hltn sport = :7070') !== '';
     await until(isListening, { what: 'the foreign node', deadlineMs: LONG_MS });
