@@ -47,7 +47,7 @@ async function messages(running: Running): Promise<string> {
   return `${code} ${oneLine(stderr).replace(/\s+/g, ' ')}`;
 }
 
-test.serial('a query adds to a table or replaces its rows only if it is told to', async (t) => {
+test.serial('a query adds to a table or replaces its rows only on request', async (t) => {
   const place = new Place(t);
   const sql = sqlite(t, place);
   place.write('in.csv', ORDERS);

@@ -103,7 +103,7 @@ test.serial('a table keeps its rows if no result can replace them', async (t) =>
   t.is(shop.days(), 'b');
 });
 
-test.serial('Python steps add to a table with rows only if they are told to', async (t) => {
+test.serial('Python steps add to a table with rows only on request', async (t) => {
   const shop = new Shop(t, 'py');
   shop.database.exec("CREATE TABLE t (day TEXT, n INTEGER); INSERT INTO t VALUES ('a', 9)");
   shop.export('b');

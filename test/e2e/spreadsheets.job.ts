@@ -79,7 +79,7 @@ test.serial('a job file keeps its text, and skips a footer', async (t) => {
   t.is(place.lines().at(-1), '{"host":"1.200","load":"0.5"}', stderr);
 });
 
-test.serial('a row of totals is refused before the files in front of it are read', async (t) => {
+test.serial('a row of totals is refused before the earlier files are read', async (t) => {
   const place = new Place(t);
   place.write('in/a.csv', 'shop,n\nUlm,1\n');
   place.write('in/b.csv', `shop,n\n${'Bonn,1\n'.repeat(50_000)}Total,50000\n`);
