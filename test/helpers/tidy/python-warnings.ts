@@ -15,10 +15,6 @@ export const wrongResultsInPython: Readonly<Record<string, readonly string[]>> =
   'runtime/query/other_library.py': [
     'after an upgrade of DuckDB, equal times from text with a zone name may not match',
   ],
-  'sql/edit/partial_windows.py': [
-    'the first windows after an edit may lack rows, or repeat them',
-    'an output that takes over the windows of another may repeat some',
-  ],
   'sql/infer/choose/alternatives.py': ['a type is guessed, and the other would give other results'],
   'sql/infer/choose/shapes.py': [
     'strings in a JSON column keep their quotes, its numbers sort as text, or members are not found',

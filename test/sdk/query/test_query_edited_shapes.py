@@ -70,16 +70,18 @@ class NewDeduplication(unittest.TestCase):
 
 
 class FirstEventTime(unittest.TestCase):
-    def test_the_outputs_continue_beside_new_windows_and_are_warned_of_late_rows(self):
+    def test_the_outputs_continue_beside_new_windows_and_leave_out_late_rows(self):
         kept = {'archive': 'SELECT v FROM events', 'total': TOTAL.format('events')}
         added = {'minutes': MINUTES.format('events'), 'late': 'SELECT v FROM late(events)'}
         job = EditedJob(script("CREATE VIEW events AS FROM 'in';", **kept), splits=['a'])
         job.postpones = True
         job.send(rows(0, 15))
         job.postpones = False
-        job.edit(script(EVENTS, **kept, **added))
+        with self.assertRaisesRegex(Refused, '^the first windows of minutes would lack.*--drop-state minutes[^\n]*$'):
+            job.edit(script(EVENTS, **kept, **added))
+        job.edit(script(EVENTS, **kept, **added), ['minutes'])
         self.assertIn('leaves out the late rows of in', job.details['archive'])
-        self.assertIn('first windows may lack earlier rows', job.details['minutes'])
+        self.assertIn('first windows do not count the earlier rows', job.details['minutes'])
         job.send(rows(15, 20), 'a')
         job.restart()
         job.send([*rows(1, 2), *rows(20, 31)], 'a')
@@ -92,6 +94,37 @@ class FirstEventTime(unittest.TestCase):
         events = "CREATE VIEW events AS FROM timed('in', 'ts', history := 'old.jsonl', key := 'id');"
         with self.assertRaisesRegex(AssertionError, 'the history of in would repeat the rows read so far'):
             job.edit(script(events, out='SELECT v FROM events'))
+
+
+class PartialWindows(unittest.TestCase):
+    PAIRS = (
+        'CREATE VIEW pairs AS SELECT a.ts FROM events a JOIN events b '
+        'ON a.k = b.k AND b.ts BETWEEN a.ts AND a.ts + INTERVAL 5 SECOND;'
+    )
+
+    def test_those_that_cannot_be_skipped_need_consent_in_a_new_output(self):
+        views = EVENTS + self.PAIRS
+        job = EditedJob(script(views, out='FROM pairs'))
+        job.send(rows(0, 15))
+        edited = script(views, out='FROM pairs', minutes=MINUTES.format('pairs'))
+        with self.assertRaisesRegex(Refused, '^the first windows of minutes would lack.*--drop-state minutes'):
+            job.edit(edited)
+        job.edit(edited, ['minutes'])
+        job.send(rows(15, 30))
+        self.assertEqual(table(job.end()['minutes']), [[3], [6], [6]])
+        self.assertEqual(len(job.results['out']), 30)
+
+    def test_an_output_repeats_a_start_with_the_windows_of_another_only_with_consent(self):
+        hops = "SELECT minute(window_start) AS m, count(*) AS n FROM hop(events, ts, '1m', '{}m') GROUP BY window_start"
+        job = EditedJob(script(EVENTS, out=hops.format(2), other=hops.format(3)))
+        job.send(rows(0, 15))
+        edited = script(EVENTS, out=hops.format(3), other=hops.format(3))
+        with self.assertRaisesRegex(Refused, '^out .*repeat or skip some starts; pass --drop-state out'):
+            job.edit(edited)
+        job.edit(edited, ['out'])
+        self.assertIn('continues with the open windows of another output', job.details['out'])
+        job.send(rows(15, 30))
+        self.assertEqual([row['n'] for row in job.end()['out'] if row['m'] == 0], [12, 18])
 
 
 class Fields(unittest.TestCase):

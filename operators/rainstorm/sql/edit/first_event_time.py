@@ -18,12 +18,9 @@ def gains_event_time(old: Input, new: Input) -> bool:
 
 def notes_on_event_time(running: Plan, plan: Plan, graph: StoreGraph, output: int) -> list[str]:
     """What that means for an output. `graph` is that of `plan`, and `running` has the same table numbers."""
-    store = output_store(output)
-    tables = [table for table in graph.tables(store) if gains_event_time(running.inputs[table], plan.inputs[table])]
+    read = graph.tables(output_store(output))
+    tables = [table for table in read if gains_event_time(running.inputs[table], plan.inputs[table])]
     if not tables:
         return []
     names = ', '.join(default_alias(plan.inputs[table].name) for table in sorted(tables))
-    notes = [f'from now on it leaves out the late rows of {names}']
-    if not graph.upstream(store).isdisjoint(plan.closings):
-        notes.append('its first windows may lack earlier rows')
-    return notes
+    return [f'from now on it leaves out the late rows of {names}']

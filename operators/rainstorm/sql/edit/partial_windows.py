@@ -5,6 +5,9 @@ newest one could belong to. One that is *carried*, and so keeps its rows, goes o
 of the query emits the skipped windows, unless the user has dropped its state.
 
 If the newest row is from 10:03:10, a new hop() of four minutes skips the windows that begin by 10:03, and end by 10:07.
+
+That is impossible if the times of the earlier rows are not known, or do not show which windows those rows are in, as
+after a join. The output then needs --drop-state, and its first windows count only the rows from now on.
 """
 
 from __future__ import annotations
@@ -14,8 +17,8 @@ from functools import cached_property
 
 from ..._dataclass import replace
 from ..._time import iso
-from ..._warnings import warning_line, wrong_result
 from ..plan import Plan
+from .first_event_time import gains_event_time
 from .handover import Handover, Skip, Span
 from .kept_stores import KeptStores
 from .store_graph import Session, output_store
@@ -96,14 +99,25 @@ class PartialWindows:
             last = iso(max(starts.values()))
             notes.append(f'it skips the sessions that begin by {last}, which may lack earlier rows')
         _, gained = stores.differences(output)
-        others = state.intersection(self._plan.closings).difference(ends, starts)
-        if any(store not in stores.carried and self._newest_in(store) is not None for store in others):
-            problem = 'its first windows may lack earlier rows, or repeat ones that it has delivered'
-            notes.append(warning_line(wrong_result(problem)))
-        elif stores.old_output(output) and any(store in gained and store in stores.carried for store in others):
-            problem = 'it takes over the windows of another output, which may repeat delivered starts'
-            notes.append(warning_line(wrong_result(problem)))
+        if self.are_emitted_by(output):
+            notes.append('its first windows do not count the earlier rows')
+        elif stores.old_output(output) and gained.intersection(self._plan.closings, stores.carried):
+            notes.append('it continues with the open windows of another output')
         return notes
+
+    def are_emitted_by(self, output: int) -> bool:
+        """Whether an output has windows that may lack earlier rows, and that cannot be skipped."""
+        stores = self._stores
+        windows = stores.state_of(stores.new, output_store(output)).intersection(self._plan.closings)
+        skipping = {skip.store for skip in self.skips}.union(span.extents for span in self.spans)
+        for store in windows.difference(stores.carried):
+            if self._has_untimed_rows(store) or (store not in skipping and self._newest_in(store) is not None):
+                return True
+        return False
+
+    def _has_untimed_rows(self, store: str) -> bool:
+        before, after = self._running.plan.inputs, self._plan.inputs
+        return any(gains_event_time(before[table], after[table]) for table in self._timed_tables(store))
 
     def _timed_tables(self, store: str) -> list[int]:
         tables = sorted(self._stores.new.tables(store, only_followed=True))

@@ -264,9 +264,13 @@ class _Decision:
         return OutputChange(name, action, '; '.join(notes), added, removed, retyped)
 
     def _added_output(self, number: int) -> OutputChange:
+        name = self._edit.outputs[number]
         self._can_restart(number)
         if mixes_periods(self._stores, number):
-            self._refuse(f'{self._edit.outputs[number]} would combine a new aggregate with one over all earlier rows')
+            self._refuse(f'{name} would combine a new aggregate with one over all earlier rows')
+        if self._versions.partial.are_emitted_by(number) and not self._edit.may_drop(number):
+            problem = f'the first windows of {name} would lack earlier rows, and the job cannot tell which to skip'
+            self._refuse(problem, f'pass --drop-state {name} to accept them, or {_REBUILD}')
         is_whole = not self._new_outputs[number].append_only and self._follows_from_totals(number)
         if self._stores.new.tables(output_store(number)).issubset(self._stores.tables.added):
             notes = ['it is new, and reads only new sources']
@@ -277,7 +281,7 @@ class _Decision:
         notes += self._versions.partial.describe(number)
         notes += self._notes_on_event_time(number)
         notes += self._notes_on_padding(number)
-        return OutputChange(self._edit.outputs[number], ADDED, '; '.join(notes))
+        return OutputChange(name, ADDED, '; '.join(notes))
 
     def _follows_from_totals(self, number: int) -> bool:
         """Whether the seeds of a new output give it all earlier results. They skip a store that only gets new rows."""
