@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from typing import Any, Union
 
     from ._loop import Loop
+    from .graph.dropped_updates import DeletionRule
 
     Field = Union[str, Callable[[Any], Any]]
 
@@ -73,6 +74,7 @@ class Batch(Step):
     """Results for a list of records."""
 
     kind = 'batch'
+    deletion_rule: DeletionRule | None = None  # if it precedes a copy of a table
 
     def __init__(self, fn: Callable[..., Any], size: int | None, stateful: bool = False) -> None:
         super().__init__(fn, stateful)

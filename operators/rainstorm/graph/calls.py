@@ -34,7 +34,7 @@ class Calls(Step):
     """`kind` is 'filter', 'transform' or 'batch'. `timeout` is in seconds, and `rate` in calls per second."""
 
     allows_async = True
-    deletion_rule: DeletionRule | None = None  # if it precedes a sink with apply=True
+    deletion_rule: DeletionRule | None = None  # if it precedes a copy of a table
 
     def __init__(
         self,

@@ -6,13 +6,19 @@ the update becomes a deletion. Otherwise the step skips updates as such, and the
 the whole old row, and the step drops that too, there is nothing to delete.
 
 The deletion is the result of a filter. A transform gets it as one more change, because it may convert the key.
+
+The results of a batch step do not show their records. Once it has returned another number of results than it got
+records, that call is repeated with each update in a list of its own, as are all later ones. A step with state always
+gets updates alone. It cannot be asked twice about one, so it fails if it drops one.
 """
 
 from __future__ import annotations
 
+from functools import cached_property
+from itertools import groupby
 from types import GeneratorType
 
-from .._steps import Filter, Spread, Transform
+from .._steps import Batch, Filter, Spread, Transform
 from .._unfinished import ALWAYS_TRUE, UNAWAITED, finished
 from .calls import Calls
 from .nodes import Map
@@ -23,7 +29,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from .._steps import Step
-    from .nodes import Node, Sink
+    from .nodes import Node
 
     Consumers = Mapping[Node, Sequence[tuple[Node, int]]]
 
@@ -32,53 +38,98 @@ _OPERATIONS = {'update': ('insert', 'delete'), 'u': ('c', 'd')}
 # A change may be the value of a message, and the payload of Kafka Connect's envelope.
 _WRAPPERS = ('value', 'payload')
 _SHARED = (
-    'it drops the update of a row that a sink with apply=True must then delete, but other steps or sinks read its '
-    "results too; give that sink steps of its own, or return {'op': 'delete', 'before': row} from a transform"
+    'it drops the update of a row that a query or a sink with apply=True must then delete, but others read its results '
+    "too; give that sink or query steps of its own, or return {'op': 'delete', 'before': row} from a transform"
+)
+CANNOT_ASK = (
+    'it drops an update, which would leave the old row, and a step with state or frame= cannot be asked whether that '
+    "row belongs; pass the update on, or return {'op': 'delete', 'before': row} from a transform"
 )
 
 
 class DeletionRule:
-    def __init__(self, is_filter: bool, is_shared: bool) -> None:
-        self._is_filter = is_filter
+    def __init__(self, step: Step, is_shared: bool) -> None:
+        self._step = step
         self._is_shared = is_shared
+        self._has_dropped = False
 
-    def calls(self, record: Any, results: list[Any]) -> Generator[Any, list[Any], None]:
-        """Yields each record to call the step with, and is sent its results. Adds those that count to `results`."""
+    @cached_property
+    def _has_state(self) -> bool:
+        from .._memory import memory_of
+
+        return self._step.is_stateful or memory_of(self._step.fn) is not None
+
+    def calls(self, records: list[Any], results: list[Any]) -> Generator[list[Any], list[Any], None]:
+        """Yields the records of each call of the step, and is sent its results. Adds those that count to `results`."""
+        if len(records) == 1:
+            yield from self._calls_for_one(records[0], results)
+            return
+        if any(map(is_update, records)) and not (self._has_dropped or self._has_state):
+            from ..runtime.operator import copy_record
+
+            found = yield list(map(copy_record, records))
+            if len(found) == len(records):
+                results += found
+                return
+            self._has_dropped = True
+        for are_updates, run in groupby(records, is_update):
+            if not are_updates:
+                results += yield list(run)
+                continue
+            for update in run:
+                yield from self._calls_for_one(update, results)
+
+    def _calls_for_one(self, record: Any, results: list[Any]) -> Generator[list[Any], list[Any], None]:
         # The step may change the record in place before it drops it.
         stand_ins = _stand_ins(record)
-        results += yield record
-        if results or stand_ins is None:
+        found = yield [record]
+        if found or stand_ins is None:
+            results += found
             return
+        if self._has_state:
+            raise ValueError(CANNOT_ASK)
         new_insert, old_insert, deletion = stand_ins
-        if (yield new_insert):
+        if (yield [new_insert]):
             return
-        if old_insert is not None and not (yield old_insert):
+        if old_insert is not None and not (yield [old_insert]):
             return
-        results += [deletion] if self._is_filter else (yield deletion)
-        if results and self._is_shared:
+        found = [deletion] if self._step.kind == 'filter' else (yield [deletion])
+        if found and self._is_shared:
             raise ValueError(_SHARED)
+        results += found
+
+    def results(self, records: list[Any], call: Callable[[list[Any]], list[Any]]) -> list[Any]:
+        """Makes the `calls` of a step that is not async."""
+        results: list[Any] = []
+        calls = self.calls(records, results)
+        records = next(calls)
+        while True:
+            found = call(records)
+            try:
+                records = calls.send(found)
+            except StopIteration:
+                return results
 
 
-def delete_dropped_rows(sinks: Sequence[Sink], consumers: Consumers) -> None:
-    """Replace the filters and transforms before these sinks, which apply changes."""
-    for sink in sinks:
-        node = sink.inputs[0]
+def delete_dropped_rows(copies: Sequence[tuple[Node, int]], consumers: Consumers) -> None:
+    """Gives the rule to the steps before `copies`, which are the inputs of sinks and queries that apply changes."""
+    for reader, side in copies:
+        node = reader.inputs[side]
         while isinstance(node, Map):
             step = node.step
-            # A further call would change the state of a step that has one.
-            if not (node.is_hidden or step.is_stateful or step.kind == 'batch'):
-                rule = DeletionRule(step.kind == 'filter', is_shared=not _leads_only_to(sinks, node, consumers))
-                if isinstance(step, Calls):
+            if not node.is_hidden:
+                rule = DeletionRule(step, is_shared=not _leads_only_to(copies, node, consumers))
+                if isinstance(step, (Batch, Calls)):
                     step.deletion_rule = rule
                 elif type(step) in (Filter, Transform, Spread):
                     node.step = (_DeletingSpread if isinstance(step, Spread) else _DeletingTransform)(step, rule)
             node = node.inputs[0]
 
 
-def _leads_only_to(sinks: Sequence[Sink], node: Node, consumers: Consumers) -> bool:
-    readers = [reader for reader, _ in consumers[node]]
+def _leads_only_to(copies: Sequence[tuple[Node, int]], node: Node, consumers: Consumers) -> bool:
     return all(
-        reader in sinks or (isinstance(reader, Map) and _leads_only_to(sinks, reader, consumers)) for reader in readers
+        (reader, side) in copies or (isinstance(reader, Map) and _leads_only_to(copies, reader, consumers))
+        for reader, side in consumers[node]
     )
 
 
@@ -99,17 +150,10 @@ class _Deleting:
         raise NotImplementedError
 
     def _results(self, record: Any) -> list[Any]:
-        results: list[Any] = []
-        calls = self._rule.calls(record, results)
-        record = next(calls)
-        while True:
-            found = self._own_results(record)
-            try:
-                record = calls.send(found)
-            except StopIteration:
-                return results
+        return self._rule.results([record], self._own_results)
 
-    def _own_results(self, record: Any) -> list[Any]:
+    def _own_results(self, records: list[Any]) -> list[Any]:
+        (record,) = records
         fn = self._step.fn
         if isinstance(self._step, Filter):
             return [record] if finished(fn(record), fn, ALWAYS_TRUE) else []
@@ -128,6 +172,10 @@ class _DeletingTransform(_Deleting, Transform):
 class _DeletingSpread(_Deleting, Spread):
     def _call(self, record: Any) -> Any:
         return self._results(record)
+
+
+def is_update(record: Any) -> bool:
+    return _stand_ins(record) is not None
 
 
 def _stand_ins(record: Any) -> list[Any] | None:

@@ -51,10 +51,10 @@ class Graph:
         self.pinned_names: dict[Node, str] = {}  # the state names that a stored job has fixed
         self.max_dead_letters: int | None = None  # how many failed records the program tolerates
         self._connect(sinks, variables or {})
-        if applying := [sink for sink in self.sinks if sink.options.get('apply') or sink.options.get('ofQuery')]:
+        if copies := [entry for node in self.nodes for entry in node.applied_inputs()]:
             from .dropped_updates import delete_dropped_rows
 
-            delete_dropped_rows(applying, self.consumers)
+            delete_dropped_rows(copies, self.consumers)
 
     def reconnect(self) -> None:
         """Call this after the inputs of some nodes have been replaced."""

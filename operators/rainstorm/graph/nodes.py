@@ -78,6 +78,10 @@ class Node:
         for node in self.inputs:
             node.readers.append(self)
 
+    def applied_inputs(self) -> list[tuple[Node, int]]:
+        """The nodes and sides at which it gets changes that it applies to a copy of their table."""
+        return []
+
     def renumber(self) -> None:
         """Move the node behind all others, after one of its inputs has been replaced."""
         self.number = next(_numbers)
@@ -188,6 +192,9 @@ class Sink(Node):
         self.path = None if path is None else _checked_path(path)
         super().__init__(_stem(self.path) or 'output', [stream])
         self.options = options
+
+    def applied_inputs(self) -> list[tuple[Node, int]]:
+        return [(self, 0)] if self.options.get('apply') or self.options.get('ofQuery') else []
 
 
 class Map(Node):

@@ -220,6 +220,13 @@ class Query(Node):
         """For a place in `text`, the one in the query as the user wrote it, and the file of that query."""
         return self.expansion.as_written(place) if self.expansion else place, self.query_file
 
+    def applied_inputs(self) -> list[tuple[Node, int]]:
+        return [
+            (table.node, 0) if table.has_own_clock else (self, side)
+            for side, table in enumerate(self.tables)
+            if table.form == CHANGES and not table.takes_inserts
+        ]
+
     def use_clock(self, side: int, is_used: bool) -> None:
         table = self.tables[side]
         assert table.clock is not None

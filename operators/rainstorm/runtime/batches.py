@@ -72,7 +72,11 @@ class Batches(Operator):
         return self._records[start:end]
 
     def call(self, start: int, end: int) -> list[Any]:
-        return list(self.step.fn(list(self._records[start:end])) or ())
+        records, rule = list(self._records[start:end]), self.step.deletion_rule
+        return self._results_of(records) if rule is None else rule.results(records, self._results_of)
+
+    def _results_of(self, records: list[Any]) -> list[Any]:
+        return list(self.step.fn(records) or ())
 
     def _run(self, chunk: Chunk, failed: list[Failed]) -> None:
         self._records, self._calls = chunk.values, []

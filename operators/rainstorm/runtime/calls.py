@@ -199,12 +199,12 @@ class CallsOperator(Operator):
         if rule is None:
             return await self._call(records)
         results: list[Any] = []
-        calls = rule.calls(records[0], results)
-        record = next(calls)
+        calls = rule.calls(list(records), results)
+        records = next(calls)
         while True:
-            found = await self._call([record])
+            found = await self._call(records)
             try:
-                record = calls.send(found)
+                records = calls.send(found)
             except StopIteration:
                 return results
 

@@ -108,7 +108,13 @@ class FrameBatches(Batches):
         return [dict(zip(columns, row)) for row in zip(*columns.values())] or [{}] * (end - start)
 
     def call(self, start: int, end: int) -> list[Any]:
-        return records_of(self.step.fn(self._frame_of(start, end)))
+        results = records_of(self.step.fn(self._frame_of(start, end)))
+        if self.step.deletion_rule is not None and len(results) < end - start:
+            from ..graph.dropped_updates import CANNOT_ASK, is_update
+
+            if any(map(is_update, self._records[start:end])):
+                raise ValueError(CANNOT_ASK)  # smaller calls then show whether an update is among the dropped records
+        return results
 
     def _frame_of(self, start: int, end: int) -> Any:
         """A slice of its run's frame, so that a small call has the columns and types of a large one."""

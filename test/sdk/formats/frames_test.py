@@ -92,6 +92,15 @@ class Frames(unittest.TestCase):
                 stream = with_step(rainstorm.jsonl(), library, inverse)
                 self.assertEqual(answer(stream, {'format': 'lines'}, lines), ([12, 3], [1, 2]))
 
+    def test_a_step_before_a_query_over_changes_fails_only_an_update_that_it_drops(self):
+        changes = with_step(rainstorm.jsonl(), 'pandas', lambda frame: frame[frame['keep']])
+        query = rainstorm.sql('FROM t', keys={'t': 'id'}, changes=['t'], t=changes)
+        rows = [('c', 1, True), ('c', 2, False), ('u', 1, True)]
+        records = [{'op': op, 'after': {'id': key, 'last': op}, 'keep': keep} for op, key, keep in rows]
+        self.assertEqual(query.test(*records), [{'id': 1, 'last': 'u'}])
+        with self.assertRaisesRegex(ValueError, 'it drops an update'):
+            query.test(*records, {**records[-1], 'keep': False})
+
     def test_declared_types_do_not_depend_on_the_batch(self):
         for library in LIBRARIES:
             with self.subTest(library):

@@ -35,6 +35,16 @@ def upserts(*messages, options=''):
     return stock.test(*({'key': key, 'value': value} for key, value in messages))
 
 
+class StepsBeforeQuery(unittest.TestCase):
+    def test_a_row_whose_update_a_filter_drops_leaves_the_table(self):
+        large = rainstorm.jsonl()
+        large.filter(lambda change: change['after']['n'] > 1)
+        query = rainstorm.sql('FROM t', keys={'t': 'id'}, changes=['t'], t=large)
+        rows = [('c', 1, 5), ('c', 2, 6), ('u', 1, 0), ('u', 3, 0)]
+        records = [{'op': op, 'before': None, 'after': {'id': key, 'n': n}} for op, key, n in rows]
+        self.assertEqual(query.test(*records), [{'id': 2, 'n': 6}])
+
+
 class Debezium(unittest.TestCase):
     def test_the_schema_decodes_decimals_and_times(self):
         columns = {

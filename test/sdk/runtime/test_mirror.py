@@ -97,10 +97,32 @@ class MirrorTest(unittest.TestCase):
         for keyword in ('return', 'yield'):
             self.assertEqual(self.mirror(CONVERTING.format(keyword), CLOSED), ('', '{"id": 20, "open": true}\n'))
 
+    def test_a_row_whose_update_a_batch_step_drops_is_deleted(self) -> None:
+        for options in ('', ', size=2', ', size=9, concurrency=2'):
+            steps = CONVERTING.format('yield').replace('@changes.transform', '')
+            steps += f'changes.batch(lambda changes: [kept for one in changes for kept in converted(one)]{options})'
+            self.assertEqual(self.mirror(steps, CLOSED), ('', '{"id": 20, "open": true}\n'), options)
+
+    def test_a_batch_step_that_drops_nothing_gets_updates_together(self) -> None:
+        steps = 'changes.batch(lambda changes: [{**one, "after": {"id": len(changes)}} for one in changes])'
+        self.assertEqual(self.mirror(steps, CLOSED), ('', '{"id": 5}\n'))
+
+    def test_a_step_with_state_may_drop_any_change_but_an_update(self) -> None:
+        for steps in (
+            'changes.filter(is_wanted, stateful=True)',
+            'changes.filter(lambda change: seen.append(change) or is_wanted(change))',
+            'changes.batch(lambda changes: filter(is_wanted, changes), stateful=True)',
+        ):
+            error, text = self.mirror(f'seen = []\nis_wanted = {IS_OPEN}\n{steps}', CLOSED)
+            self.assertIsNone(text, steps)
+            self.assertIn('it drops an update, which would leave the old row', error)
+            _, text = self.mirror(f"seen = []\nis_wanted = lambda change: change['op'] == 'update'\n{steps}", CLOSED)
+            self.assertEqual(text, '{"id": 1, "open": false}\n{"id": 4, "open": false}\n', steps)
+
     def test_another_sink_never_gets_such_a_deletion(self) -> None:
         error, text = self.mirror(f"changes.filter({IS_OPEN})\nchanges.to('log.jsonl')", CLOSED)
         self.assertIsNone(text)
-        self.assertIn('give that sink steps of its own', error)
+        self.assertIn('give that sink or query steps of its own', error)
 
     def test_a_step_that_returns_rows_ends_the_run(self) -> None:
         error, text = self.mirror("changes.transform(lambda change: change['after'])")
