@@ -6,7 +6,7 @@ can skip the others. A *binding* has the schemas of a query's tables, and its pl
 
 from __future__ import annotations
 
-from .._traits import traits_in
+from .._traits import traits_in, traits_of
 from ..formats.data_types import parse_type
 from ..graph.nodes import Map, Source
 from ..graph.query import CHANGES, MESSAGES, ROWS, Query, QueryOutput
@@ -86,6 +86,7 @@ def _described(graph: Graph, node: Query, stored: Binding, digest: str, head: He
         'identities': _identities(graph, node, binding),
         'changesOf': _steps_with_changes(graph, node, binding),
         'hasChangesFromSteps': _has_changes_from_steps(graph, node, binding, head),
+        'copiedSources': _copied_sources(graph, node),
         'callsFunctions': bool(node.python_functions),
         'tableClocks': _table_clocks(graph, node, binding),
         'viewPaths': node.expansion and [view['path'] for view in node.expansion.views.values()],
@@ -244,6 +245,18 @@ def _has_changes_from_steps(graph: Graph, node: Query, binding: Binding, head: H
             return True
         waiting.extend(step.inputs)
     return False
+
+
+def _copied_sources(graph: Graph, node: Query) -> list[str]:
+    """The followed tables whose rows reach the query through filters, if it reads columns without naming them."""
+    copied = []
+    for table in node.tables:
+        step = table.origin
+        while isinstance(step, Map) and (step.is_hidden or step.kind == 'filter'):
+            step = step.inputs[0]
+        if step is not table.origin and isinstance(step, Source) and traits_of(step.path).changes == 'events':
+            copied.append(graph.names[step])
+    return copied if copied and '*' in outline_of(node.text).column_names else []
 
 
 def _table_clocks(graph: Graph, node: Query, binding: Binding) -> list[str]:

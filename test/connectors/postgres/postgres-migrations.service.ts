@@ -158,6 +158,36 @@ testSource('harmless maintenance neither stops the job nor warns', async (t) => 
   t.deepEqual(job.warnings, []);
 });
 
+testSource('a table that may have been unlogged fails the job, unless it skips gaps', async (t) => {
+  // Publishing updates would break those of the tests beside this one.
+  await sql("CREATE PUBLICATION everything FOR ALL TABLES WITH (publish = 'insert')");
+  const unlogged = `ALTER TABLE @ SET UNLOGGED; ${insert('@', 9, 9)}; ALTER TABLE @ SET LOGGED`;
+  const cases: [columns: string, migration: string, fails: boolean, settings?: Settings][] = [
+    [', note text', unlogged, true],
+    ['', unlogged, true],
+    ['', unlogged, false, SKIP_GAPS],
+    [', note text', 'VACUUM FULL @', false],
+    [', note text', 'TRUNCATE @', false],
+  ];
+  for (const [i, [columns, migration, fails, settings]] of cases.entries()) {
+    const table = `lapse${i}`;
+    await sql(`CREATE TABLE ${table} (id int PRIMARY KEY${columns})`);
+    const options = { publication: 'everything', updates: 'skip', deletes: 'skip', ...settings };
+    const job = await suspended(t, table, 0, options);
+    await sql(migration.replaceAll('@', table));
+    await sql(insert(table, 1, 1));
+    if (fails) {
+      await t.throwsAsync(job.resume(), { message: /unlogged for a while.*onGap=skip/ });
+    } else {
+      const reader = await job.resume();
+      t.like(parse(await reader.read(1)), [{ id: 1 }], migration);
+      await reader.source.close();
+    }
+    await job.release();
+  }
+  await sql('DROP PUBLICATION everything');
+});
+
 testSource('options that are set again fail the job, unless it skips gaps', async (t) => {
   await sql('CREATE TABLE again (id int PRIMARY KEY); CREATE PUBLICATION again FOR TABLE again');
   const job = await suspended(t, 'again', 0, { publication: 'again' });

@@ -45,9 +45,6 @@ export const unlistedWarnings: Readonly<Record<string, readonly string[]>> = {
   'src/connectors/postgres/refresh/refresh-source.ts': [
     'tables lack the last changes after a stop that succeeds',
   ],
-  'src/connectors/postgres/source/source-table.ts': [
-    'changes made while a table was unlogged are missing',
-  ],
   'src/connectors/results/result-encoder.ts': [
     'multi-line text of the line protocol reaches a CSV file as a JSON string',
     'a misspelled column of a CSV file is empty',

@@ -111,9 +111,21 @@ export function checkAccess(
   if (problem !== null) throw failed(source, problem);
 }
 
+/** @throws CONNECTOR_FAILED if a query reads a generated column of a followed table, by its name or through `*` */
+export function checkReadColumns(
+  source: Pick<CheckedSource, 'url'> & { readonly checked: FoundTable },
+  read: readonly string[],
+): void {
+  const names = readAmong(source.checked.generated ?? [], read).join(', ');
+  if (names === '') return;
+  const problem = `the query reads the generated columns (${names}), which PostgreSQL does not replicate`;
+  const remedy = `compute them in the query, or leave them out, as with * EXCLUDE (${names})`;
+  throw failed(source, `${problem}; ${remedy}`);
+}
+
 /**
- * Refuses a sink that is to get whole rows of a followed table, which lack its generated columns. A query names the
- * columns that it reads, and a step of plain rows makes its own results.
+ * Refuses a sink or a query that is to get whole rows of a followed table, which lack its generated columns. A step of
+ * plain rows makes its own results.
  * @throws CONNECTOR_FAILED
  */
 export function checkCopiedColumns(
@@ -122,7 +134,12 @@ export function checkCopiedColumns(
   index: number,
 ): void {
   const { generated = [] } = source.checked;
-  if (source.options.generated === 'skip') return;
+  if (generated.length === 0 || source.options.generated === 'skip') return;
+  if (downstreamOf(job, index).isCopiedByQuery) {
+    const problem = `* would lack the generated columns (${generated.join(', ')}), which PostgreSQL does not replicate`;
+    const remedy = 'name the columns of the query, or add generated=skip to the URL of the source';
+    throw failed(source, `${problem}; ${remedy}`);
+  }
   for (const output of sinksOf(job)) {
     const { sink } = output;
     const { sources, steps } = originOf(output);

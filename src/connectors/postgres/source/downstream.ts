@@ -56,6 +56,8 @@ export interface Downstream {
    * wider ones.
    */
   readonly heldColumns: readonly FieldTypes[];
+  /** A query reads the rows with `*` after filters, so it takes whatever columns they have. */
+  readonly isCopiedByQuery: boolean;
   /** The key by which each query finds an old row. It is empty if the query needs the whole row. */
   readonly queriedKeys: readonly (readonly string[])[];
   /** A query uses `lookup()` or `timed()`, so each change needs the position of its commit. */
@@ -130,6 +132,7 @@ function useByQueries(spec: JobSpec, source: number) {
     isQueried: stagesReading(spec, source).some((stage) => queriesOf(spec, stage).length > 0),
     queriedColumns,
     heldColumns: readers.map(heldTypes),
+    isCopiedByQuery: inputs.some(({ query, name }) => query.copiedSources?.includes(name)),
     queriedKeys: keys.filter((key) => key !== undefined),
     needsCommits: feedsLookup || isTimed,
     lookedUpBy: lookups.map(({ query }) => query),

@@ -6,7 +6,6 @@
  * to one table is its *share*. A *mirror* is a sink that keeps a copy of the table.
  */
 
-import { unlistedWarning } from '../../../core/index.ts';
 import {
   type FieldTypes,
   type JobSpec,
@@ -123,8 +122,6 @@ export class SourceTable {
    */
   async checkGap({ topic, message, actions }: UnreportedChange): Promise<void> {
     const { context, downstream } = this;
-    const located = `${context.url}: ${message}`;
-    if (actions.length === 0) return this.warn({ topic, message: unlistedWarning(located) });
     // A job that only passes rows on has given each one as it was at that time.
     if (COLUMN_TOPICS.includes(topic) && !downstream.holdsRows) return;
     if (neededAmong(this.plan, this.#task.index, context.options, actions).length === 0) return;
@@ -132,7 +129,7 @@ export class SourceTable {
     if (queryHoldsRows && CERTAIN_TOPICS.includes(topic))
       throw failed(context, `${message}, so a query would keep outdated rows; ${START_OVER}`);
     if (context.options.onGap === 'skip')
-      return this.warn({ topic, message: located, isNote: true });
+      return this.warn({ topic, message: `${context.url}: ${message}`, isNote: true });
     const remedy = `to continue without those changes, add onGap=skip to the URL, or else ${START_OVER}`;
     throw failed(context, `${message}; ${remedy}`);
   }

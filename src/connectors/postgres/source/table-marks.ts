@@ -17,12 +17,13 @@ import type { Member, PublicationState, TableState } from './table-state.ts';
 
 /** The entry of a publication that names the table itself, rather than its parent or its schema. */
 const NAMES_TABLE = /^table:\d+$/;
+const ALL_ACTIONS = ['insert', 'update', 'delete'] as const;
 
 /** DDL that may have changed rows without replicating them. */
 export interface UnreportedChange {
   readonly topic: string;
   readonly message: string;
-  /** The kinds of changes that it amounts to. Without any, nothing shows that a row has changed. */
+  /** The kinds of changes that it amounts to. */
   readonly actions: readonly ('insert' | 'update' | 'delete')[];
 }
 
@@ -41,6 +42,8 @@ export interface TableMarks {
    * ATTACH. Earlier releases stored none.
    */
   readonly links?: string;
+  /** A digest of the members' TOAST tables. Earlier releases stored none. */
+  readonly toasts?: string;
   /** The marks of the single columns. Earlier releases stored none. */
   readonly fields?: ColumnMarks;
   /** Why the table must be copied again. It stays until that is done. */
@@ -98,7 +101,7 @@ export function optionsSetAgain(
   if (before.version === now.version || before.settings !== now.settings) return null;
   const message =
     'the publication has had its options set again, and may have left out the changes of some rows in between';
-  return { topic: 'options', message, actions: ['insert', 'update', 'delete'] };
+  return { topic: 'options', message, actions: ALL_ACTIONS };
 }
 
 /** Lists the DDL since `before` that may have changed rows without replicating them. */
@@ -119,20 +122,20 @@ export function unreportedChanges(
     const actions = addsRows ? (['insert', 'delete'] as const) : (['delete'] as const);
     changes.push({ topic: 'partitions', message, actions });
   }
-  const rewritten = rewrittenFiles(before, now, read, known.files);
+  const rewritten = rewrittenFiles(before, now, read, known);
   return rewritten === null ? changes : [...changes, rewritten];
 }
 
-/** @param knownFiles the present digest of the files of the members that `before` knew */
+/** @param known the present digests of the members that `before` knew */
 function rewrittenFiles(
   before: TableMarks,
   now: TableState,
   read: ReadColumns,
-  knownFiles: string,
+  known: Digests,
 ): UnreportedChange | null {
   // A table's first file has the number of its OID, and a partitioned table has none.
   const isNewFile = ({ oid, file }: Member) => oid > before.newest && file !== oid && file !== 0;
-  if (knownFiles === before.files && !now.members.some(isNewFile)) return null;
+  if (known.files === before.files && !now.members.some(isNewFile)) return null;
   if (now.columns !== before.columns && !areUntouched(before.fields, now, read)) {
     const message =
       'ALTER TABLE has rewritten the table, and PostgreSQL does not report the new values';
@@ -141,21 +144,25 @@ function rewrittenFiles(
   if (now.members.length > 1) {
     const message =
       'a partition has been truncated or rewritten; PostgreSQL reports nothing if it was truncated by itself, or while it was unlogged';
-    return { topic: 'partition files', message, actions: ['delete'] };
+    const wasAltered = before.toasts !== undefined && known.toasts !== before.toasts;
+    return { topic: 'partition files', message, actions: wasAltered ? ALL_ACTIONS : ['delete'] };
   }
   // PostgreSQL refuses SET UNLOGGED for a table that a publication names.
   if (before.publication.entries.some((entry) => NAMES_TABLE.test(entry))) return null;
+  // SET UNLOGGED would have replaced the TOAST table. Without one, it looks like TRUNCATE or VACUUM FULL.
+  if (now.members[0].toast !== 0 && known.toasts === before.toasts) return null;
   const message =
     'the table has been truncated or rewritten; if it was unlogged for a while, the changes of that time are missing';
-  return { topic: 'files', message, actions: [] };
+  return { topic: 'files', message, actions: ALL_ACTIONS };
 }
 
-function digests(
-  members: readonly Member[],
-): Required<Pick<TableMarks, 'members' | 'files' | 'links'>> {
+type Digests = Required<Pick<TableMarks, 'members' | 'files' | 'links' | 'toasts'>>;
+
+function digests(members: readonly Member[]): Digests {
   return {
     members: digest(members.map(({ oid }) => oid)),
     files: digest(members.map(({ file }) => file)),
     links: digest(members.map(({ attachedBy }) => attachedBy ?? '')),
+    toasts: digest(members.map(({ toast }) => toast)),
   };
 }

@@ -47,6 +47,8 @@ export interface Member {
   readonly isLogged: boolean;
   /** `relfilenode`, which changes when the table is truncated or rewritten. */
   readonly file: number;
+  /** The OID of its TOAST table, or 0. ALTER TABLE replaces that when it rewrites; TRUNCATE and VACUUM FULL keep it. */
+  readonly toast: number;
   /** It became a partition in a later transaction than the one that created it. */
   readonly wasAttached: boolean;
   /** The transaction that last made it a partition; null for the table itself. */
@@ -162,7 +164,7 @@ function membersSql(table: FoundTable): string {
   return `ARRAY(
          SELECT json_build_object(
            'oid', c.oid::bigint, 'name', format('%I.%I', nspname, relname), 'kind', relkind,
-           'isLogged', relpersistence = 'p', 'file', relfilenode::bigint,
+           'isLogged', relpersistence = 'p', 'file', relfilenode::bigint, 'toast', reltoastrelid::bigint,
            'wasAttached', EXISTS (SELECT FROM pg_inherits i JOIN pg_type t ON t.oid = reltype
                                   WHERE inhrelid = c.oid AND NOT i.xmin = t.xmin),
            'attachedBy', (SELECT min(xmin::text) FROM pg_inherits WHERE inhrelid = c.oid AND c.oid <> ${table.oid}))

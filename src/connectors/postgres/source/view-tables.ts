@@ -12,7 +12,7 @@ import {
 } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
 import { quoteName } from '../../sql/statements.ts';
-import { checkAccess, checkCopiedColumns } from './column-access.ts';
+import { checkAccess, checkCopiedColumns, checkReadColumns } from './column-access.ts';
 import { downstreamOf } from './downstream.ts';
 import type { CheckedSource } from './source-options.ts';
 
@@ -29,10 +29,10 @@ export function checkTableUse(source: Table, job: Job, index: number): void {
     throw refusal(source, views, `in ${nameOf(source)}, ${error.parameters.problem}`);
   }
   checkCopiedColumns(source, job, index);
-  if (views.length === 0) return;
   const read = Object.keys(downstreamOf(job, index).queriedColumns ?? {});
   checkGeneratedColumns(source, views, read);
   if (source.checked.parents !== undefined) checkSlots(source, views, job);
+  checkReadColumns(source, read);
 }
 
 function checkGeneratedColumns(
