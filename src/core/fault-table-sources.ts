@@ -87,6 +87,11 @@ export const sourceFaults = {
     exit: 1,
     says: 'cannot follow {source} any further: the {format} table {table} has deleted or rewritten rows of {file}, and only appends can be followed; start over with --restart',
   },
+  SOURCE_TABLE_UNCONFIRMED: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot read {source}: only the catalog of the Iceberg table {table} knows whether its newest commit, {file}, has succeeded; add --on-gap skip to read the table as of that commit',
+  },
   SOURCE_TABLE_VACUUMED: {
     domain: 'user',
     exit: 1,

@@ -329,9 +329,9 @@ test("Spark's log may delete a file, and must have a known version", async (t) =
 
 type IcebergEntry = [name: string, status: number, content: number];
 
-const icebergTable = (entries: IcebergEntry[], metadata: object = {}): Files => ({
+const icebergTable = (entries: IcebergEntry[], metadata: object = {}, name = 'v10'): Files => ({
   't/metadata/00009-old.metadata.json': '{"location":"s3://old"}',
-  't/metadata/00010-new.metadata.json': JSON.stringify({
+  [`t/metadata/${name}.metadata.json`]: JSON.stringify({
     ...metadata,
     location: 's3://old',
     'current-snapshot-id': 2,
@@ -389,7 +389,7 @@ test('an Iceberg table is refused unless names find the same columns as field id
 });
 
 test('an Iceberg table is refused if names do not show its newest metadata', async (t) => {
-  const table = icebergTable([['a', 1, 0]]);
+  const table = icebergTable([['a', 1, 0]], {}, '00010-new');
   const read = (...names: string[]) => {
     const others = names.map((name) => [
       `t/metadata/${name}.metadata.json`,
@@ -397,6 +397,7 @@ test('an Iceberg table is refused if names do not show its newest metadata', asy
     ]);
     return committed({ ...table, ...Object.fromEntries(others) }, ['t/data/a'], {
       isFollowed: true,
+      skipsGaps: true,
     });
   };
   const uuid = '77a083e8-7026-4e79-81be-64bd76c43a11';
@@ -462,17 +463,13 @@ test('a Hudi table is refused if a file that a commit lists is missing', async (
   await t.throwsAsync(read(old, other), REFUSED);
 });
 
-test('a note names the Iceberg metadata file that only a catalog can confirm', async (t) => {
-  const table = icebergTable([['a', 1, 0]]);
-  const notes: string[] = [];
-  const renamed = {
-    ...table,
-    't/metadata/v11.metadata.json': table['t/metadata/00010-new.metadata.json'],
-  };
-  for (const log of [table, renamed])
-    await committed(log, ['t/data/a'], { note: (text) => notes.push(text) });
-  t.is(notes.length, 1);
-  t.regex(notes[0], /00010-new\.metadata\.json; only the catalog/);
+test('an Iceberg commit that only a catalog can confirm is read only by choice', async (t) => {
+  const table = icebergTable([['a', 1, 0]], {}, '00010-new');
+  await t.throwsAsync(committed(table, ['t/data/a']), {
+    code: 'SOURCE_TABLE_UNCONFIRMED',
+    message: /00010-new\.metadata\.json.*--on-gap skip/,
+  });
+  t.deepEqual(await committed(table, ['t/data/a'], { skipsGaps: true }), ['t/data/a']);
 });
 
 test('a Hudi table is refused if its settings change what its files mean', async (t) => {

@@ -77,7 +77,7 @@ export function committed(
     isPattern?: boolean;
     known?: string[];
     readsNewFiles?: boolean;
-    note?: (text: string) => void;
+    skipsGaps?: boolean;
   } = {},
 ): Promise<readonly string[]> {
   const all: Files = { ...logs, ...Object.fromEntries(data.map((name) => [name, ''])) };

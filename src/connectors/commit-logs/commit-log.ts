@@ -4,6 +4,8 @@ import { isPartitionFolder } from '../paths/partitions.ts';
 export interface Folder {
   /** The names of the files directly in it; none if it does not exist. */
   readonly names: readonly string[];
+  /** Set if it is on the local disk. */
+  readonly localPath?: string;
   sizeOf(name: string): Promise<number>;
   read(name: string): Promise<Buffer>;
 }
@@ -43,8 +45,8 @@ export interface Snapshot {
   readonly gap?: string | undefined;
   /** The file of the log before its first, if that is missing, so that files of the table may be unknown. */
   readonly lostStart?: string | undefined;
-  /** What the reader had to assume, as a sentence for the user. */
-  readonly assumption?: string | undefined;
+  /** The file of the log that it was read from, if only a catalog knows whether that was committed. */
+  readonly unconfirmed?: string | undefined;
   /** Why the table cannot be read from its files, as a clause that follows "which". */
   readonly obstacle?: string;
   /** Like `obstacle`, but it says why `isPlainFolder` is false. */

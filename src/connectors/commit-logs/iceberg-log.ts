@@ -1,5 +1,5 @@
 /**
- * The metadata of an Iceberg table (https://iceberg.apache.org/spec/): the newest metadata file names the current
+ * The metadata of an Iceberg table (https://iceberg.apache.org/spec/): the current metadata file names the current
  * snapshot, whose manifest list names manifests, which list the data files and the delete files.
  */
 import { basename } from 'node:path';
@@ -13,6 +13,7 @@ import {
   refused,
   type Snapshot,
 } from './commit-log.ts';
+import { committedMetadata } from './iceberg-catalog.ts';
 import { deletedPositions, type IcebergFile } from './iceberg-deletes.ts';
 import { escapedNameObstacle, type SchemaHistory, schemaObstacle } from './iceberg-schemas.ts';
 
@@ -63,15 +64,21 @@ export class IcebergLog implements CommitLog {
 
   async read(open: OpenFolder): Promise<Snapshot> {
     const log = await open(ICEBERG_LOG);
+    const committed = log.localPath === undefined ? null : await committedMetadata(log.localPath);
+    if (committed?.size) {
+      // A commit may have followed the first listing.
+      const later = await open(ICEBERG_LOG);
+      const current = later.names.find((name) => committed.has(name));
+      if (current !== undefined)
+        return this.#snapshotOf(open, later, await readMetadata(later, current));
+    }
     const name = newestMetadata(log);
     if (name === null) return refused('needs its catalog to find its current metadata file');
     const metadata = await readMetadata(log, name);
     if (await hasSuccessor(open, log, metadata))
       return refused('shares its folder with a dropped table; remove the files of that one');
-    const assumption = isRenamed(name)
-      ? undefined
-      : `reading the Iceberg table as of its newest metadata file, ${name}; only the catalog knows whether that commit succeeded`;
-    return { ...(await this.#snapshotOf(open, log, metadata)), assumption };
+    const unconfirmed = isRenamed(name) ? undefined : ICEBERG_LOG + name;
+    return { ...(await this.#snapshotOf(open, log, metadata)), unconfirmed };
   }
 
   async #snapshotOf(open: OpenFolder, log: Folder, metadata: Metadata): Promise<Snapshot> {

@@ -13,14 +13,15 @@
  *    (`compactions.ts`).
  * 4. A table that lacks committed files or part of its log when a job starts is refused, unless the
  *    job skips gaps. A pattern selects only files that exist. Later, a tool that copies the table
- *    may be seen halfway, and the source waits for the rest.
+ *    may be seen halfway, and the source waits for the rest. An Iceberg catalog that the source
+ *    cannot ask counts as a missing part of the log.
  * 5. Files are read as they are, so a table is refused if its log changes what they mean, as by
  *    renaming a column.
  *
  * Python reads only the logs of Spark and Delta Lake
  * (`operators/rainstorm/hosts/table_formats.py`).
  */
-import { fault, isFault, reasonOf, unlistedWarning, warningLine } from '../../core/index.ts';
+import { fault, isFault, reasonOf } from '../../core/index.ts';
 import { encodeDeletedRows } from '../parquet/deleted-rows.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
 import type { CommitLog, OpenFolder, Snapshot } from './commit-log.ts';
@@ -79,7 +80,6 @@ export interface TableSearch {
   /** Some names in a folder; null if it does not exist. */
   namesIn(folder: string): Promise<readonly string[] | null>;
   readonly open: OpenFolder;
-  /** Receives what had to be assumed about a table. */
   readonly note?: ((text: string) => void) | undefined;
 }
 
@@ -116,7 +116,7 @@ export class TableLogs {
    * The files to read. They are those of `search`, and any others that a log lists in its folder. A
    * source that selects only the log itself is allowed.
    * @throws SOURCE_TABLE_EMPTY, SOURCE_TABLE_FORMAT, SOURCE_TABLE_INCOMPLETE,
-   * SOURCE_TABLE_REWRITTEN, SOURCE_TABLE_VACUUMED, SOURCE_UNREADABLE
+   * SOURCE_TABLE_REWRITTEN, SOURCE_TABLE_UNCONFIRMED, SOURCE_TABLE_VACUUMED, SOURCE_UNREADABLE
    */
   async committed(search: TableSearch): Promise<readonly string[]> {
     const { source, files, known = [], isFollowed } = search;
@@ -143,8 +143,10 @@ export class TableLogs {
       if (hasUnlisted && !search.known) refuseGap(search, found, snapshot.gap);
       if (!search.isPattern && !search.known) refuseGap(search, found, snapshot.lostStart);
       if (skipped > 0 && !isFollowed) search.note?.(noteOnUncommitted(source, skipped));
-      if (snapshot.assumption !== undefined)
-        search.note?.(warningLine(unlistedWarning(`${source}: ${snapshot.assumption}`)));
+      if (snapshot.unconfirmed !== undefined && !search.known && !search.skipsGaps) {
+        const about = { ...faultDetails(search, found), file: snapshot.unconfirmed };
+        throw fault('SOURCE_TABLE_UNCONFIRMED', about);
+      }
     }
     if (!isFollowed) return [...kept];
     return [...kept].sort((a, b) => (order.get(a) ?? 0) - (order.get(b) ?? 0));

@@ -244,6 +244,7 @@ function localFolders(job: Job): Folders {
     namesIn: (folder) => namesIn(folder, ['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP']),
     open: async (folder) => ({
       names: (await namesIn(folder, ['ENOENT'])) ?? [],
+      localPath: folder,
       sizeOf: async (name) => (await stat(folder + name)).size,
       read: (name) => readFile(folder + name),
     }),

@@ -3,10 +3,9 @@
  * spelling that the table already has for its key. A table whose keys all have one offset needs no lookups.
  */
 import { atOffset, offsetOf, UTC_OFFSET } from '../../kernels/index.ts';
+import type { SqliteRow, SqliteValue } from '../external/sqlite-thread.ts';
 import { nameList, quoteName } from '../sql/statements.ts';
 import { type Field, NULL, type Row } from '../types/row.ts';
-import type { SqliteRow } from './sqlite-thread.ts';
-import type { SqliteValue } from './sqlite-value.ts';
 
 export interface KeyedTable {
   readonly name: string;

@@ -8,9 +8,9 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { CELL, type CellRule, copyRows, type KernelPool } from '../../kernels/index.ts';
+import type { Binding, TextRows } from '../external/sqlite-thread.ts';
 import type { Puts } from '../sql/sql-table.ts';
 import type { Field, Typing } from '../types/row.ts';
-import type { Binding, TextRows } from './sqlite-thread.ts';
 import { holdsText, type ValueColumn } from './sqlite-value.ts';
 
 /** Any integer of so many characters fits into 64 bits. */

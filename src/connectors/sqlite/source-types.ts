@@ -1,7 +1,7 @@
 /** The types that a SQLite table declares. SQLite does not enforce them, so a value may have another one. */
 import { parseType } from '../../job/index.ts';
 import type { DeclaredFields } from '../connector.ts';
-import type { SqliteRow } from './sqlite-thread.ts';
+import type { SqliteRow } from '../external/sqlite-thread.ts';
 
 /** The first match counts. The last four are SQLite's own rules for the affinity of a column. */
 const RULES: readonly (readonly [RegExp, string])[] = [

@@ -14,12 +14,12 @@ import type { ConnectorContext, SourceConnector } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { checkNodeVersion } from '../external/library.ts';
 import { routeOrReject } from '../external/route-lines.ts';
+import { SqliteError, type SqliteRow, SqliteThread } from '../external/sqlite-thread.ts';
 import type { Source, SourceOptions, SourceStep } from '../source.ts';
 import { nameList } from '../sql/statements.ts';
 import { conversionTo } from './loose-values.ts';
 import { declaredFields } from './source-types.ts';
 import { NODE_VERSIONS, parseAddress, relativeSpelling } from './sqlite-address.ts';
-import { SqliteError, type SqliteRow, SqliteThread } from './sqlite-thread.ts';
 
 const STEP_ROWS = 8192;
 const SAMPLE_ROWS = 2000;

@@ -9,6 +9,14 @@ import type { MirroredColumns, SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { temporary } from '../external/errors.ts';
 import {
+  type Runs,
+  SqliteError,
+  type SqliteRow,
+  SqliteThread,
+  type SqliteValue,
+  type TextRows,
+} from '../external/sqlite-thread.ts';
+import {
   type ForeignKey,
   type KeyKind,
   type PendingDeletions,
@@ -32,14 +40,7 @@ import {
 import { InstantKeys } from './instant-keys.ts';
 import { loadedRows } from './loaded-rows.ts';
 import { pendingKeys } from './pending-keys.ts';
-import {
-  type Runs,
-  SqliteError,
-  type SqliteRow,
-  SqliteThread,
-  type TextRows,
-} from './sqlite-thread.ts';
-import { asDocument, type SqliteValue, sqliteValue } from './sqlite-value.ts';
+import { asDocument, sqliteValue } from './sqlite-value.ts';
 import {
   type Column,
   type Columns,

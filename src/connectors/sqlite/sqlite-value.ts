@@ -3,11 +3,11 @@
  * neither can hold is stored as text, and rejected where the column would round it.
  */
 import type { DataType } from '../../job/index.ts';
+import type { SqliteValue } from '../external/sqlite-thread.ts';
 import { asStoredJson } from '../types/nested-bytes.ts';
 import { type Field, JSON_NULL, JSON_NUMBER, jsonOf, NULL, RowRejected } from '../types/row.ts';
 import { bytesIn, doubleOf, isEmptyCell, signed, unicodeOf } from '../types/values.ts';
 
-export type SqliteValue = null | bigint | number | string | Uint8Array;
 /** `numeric` includes INTEGER affinity, which converts values in the same way. */
 export type Affinity = 'none' | 'text' | 'numeric' | 'real';
 

@@ -1,12 +1,13 @@
 /** The Iceberg and Delta sinks with their real clients: on local tables, and on an S3 server with a REST catalog. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
 import { readPage } from '../../../src/manual/index.ts';
 import { Place } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { projectRoot, rainstorm, rainstormCommand } from '../../helpers/processes.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { scaled } from '../../helpers/soak.ts';
@@ -84,8 +85,30 @@ testUnless(missing, 'a query reads an upserted Iceberg table on S3', async (t) =
     t.is(written.code, 0, written.stderr);
   }
   const query = `SELECT sum(units) AS units FROM '${s3.url('read/shop/stock/')}'`;
-  const { stdout, stderr } = await place.run(['sql', query]);
+  t.regex(oneLine((await place.run(['sql', query])).stderr), /only the catalog.*--on-gap skip/);
+  const { stdout, stderr } = await place.run(['sql', query, '--on-gap', 'skip']);
   t.is(stdout, '{"units":60}\n', stderr);
+});
+
+testUnless(missing, 'a query leaves out an Iceberg commit that its catalog lacks', async (t) => {
+  const place = new Place(t);
+  const append = async (name: string, units: number): Promise<void> => {
+    place.write(name, `units\n${units}\n`);
+    const words = [
+      'sql',
+      `FROM '${name}'`,
+      '-o',
+      'iceberg://shop/stock?warehouse=lake&again=append',
+    ];
+    const { code, stderr } = await rainstorm(t, words, { cwd: place.dir, env: clients });
+    t.is(code, 0, stderr);
+  };
+  await append('first.csv', 10);
+  const catalog = readFileSync(place.path('lake/catalog.db'));
+  await append('second.csv', 5);
+  writeFileSync(place.path('lake/catalog.db'), catalog);
+  const { stdout, stderr } = await place.run(['sql', "FROM 'lake/shop/stock'"]);
+  t.is(stdout, '{"units":10}\n', stderr);
 });
 
 testUnless(missing, 'a job partitions a new table by its URL or by COPY', async (t) => {

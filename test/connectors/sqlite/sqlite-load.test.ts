@@ -1,7 +1,7 @@
 /** A long run of puts is loaded as one text. It must store what the route of single rows stores. */
 import test from 'ava';
+import { SqliteThread } from '../../../src/connectors/external/sqlite-thread.ts';
 import { loadedRows } from '../../../src/connectors/sqlite/loaded-rows.ts';
-import { SqliteThread } from '../../../src/connectors/sqlite/sqlite-thread.ts';
 import { affinityOf, sqliteValue } from '../../../src/connectors/sqlite/sqlite-value.ts';
 import { RowReader } from '../../../src/connectors/types/row.ts';
 import { present } from '../../../src/core/index.ts';

@@ -1,8 +1,8 @@
 /** SQLite tables as sources. */
 import { join } from 'node:path';
 import test from 'ava';
+import { SqliteThread } from '../../../src/connectors/external/sqlite-thread.ts';
 import { conversionTo } from '../../../src/connectors/sqlite/loose-values.ts';
-import { SqliteThread } from '../../../src/connectors/sqlite/sqlite-thread.ts';
 import { linesOf, Place, same } from '../../e2e/helpers/place.ts';
 
 test('SQLite text keeps its bytes that are not UTF-8', async (t) => {

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { SqliteThread } from '../../../src/connectors/sqlite/sqlite-thread.ts';
+import { SqliteThread } from '../../../src/connectors/external/sqlite-thread.ts';
 
 test('a closed connection cannot reach the one that takes over its thread', async (t) => {
   const first = new SqliteThread(':memory:');

@@ -24,9 +24,6 @@ export const receivingWarnings: Readonly<Record<string, string>> = {
  */
 export const unlistedWarnings: Readonly<Record<string, readonly string[]>> = {
   'src/cli/send-update.ts': ['a cluster job joins with the outdated upload of a lookup table'],
-  'src/connectors/commit-logs/table-formats.ts': [
-    'an Iceberg table is read as of a commit that may have failed',
-  ],
   'src/connectors/kafka/sink/sink-schemas.ts': [
     'keys are plain text, although the registry has a schema for them',
   ],

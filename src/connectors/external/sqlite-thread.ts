@@ -8,8 +8,7 @@
 import { on, once } from 'node:events';
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import type { Fault } from '../../core/index.ts';
-import { failed, temporary } from '../external/errors.ts';
-import type { SqliteValue } from './sqlite-value.ts';
+import { failed, temporary } from './errors.ts';
 
 /** How long a statement waits for another connection's lock. */
 const BUSY_TIMEOUT_MS = 2000;
@@ -78,6 +77,7 @@ parentPort.on('message', (connection) => {
   });
 });`;
 
+export type SqliteValue = null | bigint | number | string | Uint8Array;
 export type SqliteRow = Readonly<Record<string, string | number | null>>;
 
 export type Binding = 'boolean' | 'bytes' | 'number' | 'text';
@@ -107,8 +107,12 @@ export class SqliteError extends Error {
     this.blamesRow = isCompiled && STATEMENT_CODES.includes(this.resultCode);
   }
 
+  get isTemporary(): boolean {
+    return TEMPORARY_CODES.includes(this.resultCode);
+  }
+
   asFault(endpoint: { readonly url: string }): Fault {
-    return TEMPORARY_CODES.includes(this.resultCode)
+    return this.isTemporary
       ? temporary(endpoint, this.message, { cause: this })
       : failed(endpoint, `${this.message}; check the database file and the table`, this);
   }
