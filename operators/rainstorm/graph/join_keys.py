@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from .._warnings import warn, wrong_result
+from .._errors import UnsupportedError
 from ..formats.missing import present
 from ..formats.numerals import NumericText
 from ..formats.spelling import PLAIN_NUMBER, as_instant, shortest_text
@@ -36,8 +36,8 @@ class Grouping:
     """For both sides of one join. The group of a missing key is None.
 
     has_variants  Some text has differed from its group. Until then, all keys of a group agree.
-    is_narrow     An earlier release has spread the job's keys over tasks. A group then has only the keys that it sent
-                  to one task, so that results do not depend on the number of tasks.
+    is_narrow     An earlier release has spread the job's keys over tasks. The job then fails at a key that is in
+                  another task than its group.
     """
 
     def __init__(self, step: str) -> None:
@@ -90,16 +90,14 @@ class Grouping:
 
     def _spelled(self, key: Any, number: Any) -> Any:
         text = shortest_text(number)
-        if text is None or not self.is_narrow or text == text_of_key(key):
-            return key if text is None else text
-        warn(
-            f'old keys of {self._step}',
-            wrong_result(
-                f'{self._step}: an earlier release started this job with several tasks, so keys such as {key!r} still '
-                'match only keys of their own type; if the other stream has another type, run the job with --restart'
-            ),
-        )
-        return key
+        if text is None:
+            return key
+        if self.is_narrow and text != text_of_key(key):
+            raise UnsupportedError(
+                f'{self._step} cannot match the key {key!r} with {text} of another type, because an earlier release '
+                'has spread them over several tasks; run the job with --restart, or restore it from a savepoint'
+            )
+        return text
 
 
 def agree(one: Any, other: Any) -> bool:

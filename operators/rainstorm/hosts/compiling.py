@@ -157,7 +157,7 @@ def _bind(
     if stored and 'edit' in head:
         lineage = next_lineage(graph, node, stored, head['edit'])
     may_stay = stored is not None and lineage == stored.lineage and not dropped
-    if stored and 'edit' in head and (library_problem(node, stored) or zone_problem(stored)):
+    if stored and 'edit' in head and (library_problem(node, stored) or zone_problem(node, stored)):
         may_stay = False
     is_unchanged = stored is not None and (stored_digest == node.digest or stored.is_of_moved(node, {}))
     if stored and may_stay and is_unchanged and stored.has_schemas(schemas) and not stored.converted:

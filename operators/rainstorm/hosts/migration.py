@@ -7,9 +7,7 @@ makes the same decisions, and old entries disappear with the next snapshot.
 
 from __future__ import annotations
 
-from .._steps import undecorated
 from .._unfinished import finished
-from .._warnings import warn, wrong_result
 from ..runtime.operator import StatefulOperator
 from ..runtime.pending import PENDING
 from ..state.store import IncompatibleJobError, IncompatibleStateError
@@ -84,10 +82,12 @@ class Migration:
             if name == stored and namesakes_now > namesakes:  # they are numbered in the order of the file
                 reason = 'another step of this name has been added, and could get its state; give the new step name='
                 raise IncompatibleStateError(owner, reason)
-            if grouping != present and not self._stays_inner(name, grouping):
+            if grouping != present:
                 reason = f'it was stored with {grouping}, and now has {present}'
                 if grouping.startswith('the query ') and present.startswith('the query '):
                     reason = 'the query has changed, and only the query that stored a state can restore it'
+                elif grouping == 'an inner join of ' + present.partition(' join of ')[2]:
+                    reason = 'it was stored with an inner join, and a default of its function now makes it an outer one'
                 raise IncompatibleStateError(name, reason)
             if version != wanted or self._outdated:
                 self._note_versions(name, tables, version, wanted)
@@ -137,30 +137,6 @@ class Migration:
             if any(inputs and inputs <= runner.ended for inputs in sides):
                 reason = 'it would start empty, and one of its inputs has already been read to its end'
                 raise IncompatibleJobError(name.removeprefix(OWN_CLOCK), reason)
-
-    def _stays_inner(self, name: str, grouping: str) -> bool:
-        """Earlier releases saw no defaults in a partial or a callable object, so its join was an inner one.
-
-        Such a job has not stored which records have matched, and continues as it began.
-        """
-        from ..runtime.joins import JoinOperator
-
-        join = self._operators.get(name)
-        if not isinstance(join, JoinOperator) or hasattr(undecorated(join.node.step.fn), '__code__'):
-            return False
-        present = join.node.signature()
-        if grouping != 'an inner join of ' + present.partition(' join of ')[2]:
-            return False
-        join.wants_unmatched = False, False
-        join.state.signature = join.state.signature.replace(present, grouping, 1)
-        warn(
-            f'inner join {name}',
-            wrong_result(
-                f'{name} was stored as an inner join and continues as one, although its function has a default; '
-                'to emit unmatched records, run the job from the start with --restart'
-            ),
-        )
-        return True
 
     def _why_missing(self, stored: str, owner: str) -> str:
         names = self._runner.context.graph.state_names.values()

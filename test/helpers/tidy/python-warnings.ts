@@ -7,14 +7,7 @@ const MECHANISM = `${PACKAGE}_warnings.py`;
 /** The warnings that report a wrong or missing result, and so have no row. This list may only shrink. */
 export const wrongResultsInPython: Readonly<Record<string, readonly string[]>> = {
   'api/query.py': ['a declared type that cannot be checked is replaced with another'],
-  'graph/join_keys.py': [
-    'in a parallel job that an earlier release began, a join misses keys of another type',
-  ],
   'hosts/loaded_columns.py': ['"" is loaded as null if a file quotes every field'],
-  'hosts/migration.py': ['an outer join that an earlier release began emits no unmatched records'],
-  'runtime/query/other_library.py': [
-    'after an upgrade of DuckDB, equal times from text with a zone name may not match',
-  ],
   'sql/infer/choose/alternatives.py': ['a type is guessed, and the other would give other results'],
   'sql/infer/choose/shapes.py': [
     'strings in a JSON column keep their quotes, its numbers sort as text, or members are not found',

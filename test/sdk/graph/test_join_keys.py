@@ -16,6 +16,7 @@ from fake_engine import run_job
 from fake_savepoints import SavepointEngine
 from local_process import LocalProcess, small_limits
 from rainstorm import agg
+from rainstorm._errors import UnsupportedError
 from rainstorm.graph.join_keys import Grouping
 from rainstorm.hosts import worker
 from rainstorm.state.codec import Codec
@@ -89,11 +90,7 @@ def is_match(one, other):
     return number is not None and number == other_number
 
 
-def is_narrow_match(one, other):
-    return is_match(one, other) and (one == other or {one, other}.isdisjoint((2, 7, 8)))
-
-
-def random_job(dice, kind, matching=is_match, late='0s'):
+def random_job(dice, kind, late='0s'):
     """An outer join, or a left one with `latest`, and its results."""
     mains, others = ([(2 * n + odd, dice.randrange(len(KEYS))) for n in range(25)] for odd in (1, 0))
     options = {**KINDS[kind], **({'after': '1h'} if kind == 'interval' else {})}
@@ -112,7 +109,7 @@ main.to('out')"""
     }
     pairs = []
     for at, key in mains:
-        found = [time for time, own in others if matching(key, own) and (kind != 'latest' or time < at)]
+        found = [time for time, own in others if is_match(key, own) and (kind != 'latest' or time < at)]
         pairs += [(at, time) for time in (found[-1:] if kind == 'latest' else found) or [None]]
     if kind != 'latest':
         pairs += [(None, time) for time, _ in others if all(time != one for _, one in pairs)]
@@ -155,18 +152,17 @@ class Tasks(unittest.TestCase):
 
 class EarlierRelease(unittest.TestCase):
     def test_a_job_with_several_tasks_keeps_its_slots(self):
-        grouping, keys = Grouping('join'), [key for pair in MATCHING for key in pair]
+        grouping, keys = Grouping('join'), [7, '7', 3.1, '3.1', 'x', ('07', 2)]
         grouping.resume(3, True)
-        with mock.patch('rainstorm.graph.join_keys.warn') as warn:
-            self.assertEqual(list(map(slot_of, grouping.groups(keys))), list(map(slot_of, keys)))
-        self.assertIn('match only keys of their own type', warn.call_args.args[1])
+        self.assertEqual(list(map(slot_of, grouping.groups(keys))), list(map(slot_of, keys)))
 
-    def test_such_a_job_matches_only_keys_that_share_a_slot(self):
-        for seed in range(scaled(4, 8)):
-            dice, tasks = random.Random(seed), 1 if seed == 0 else 3
-            job = random_job(dice, list(KINDS)[seed % 4], is_match if tasks == 1 else is_narrow_match)
-            with started_by_an_earlier_release():
-                self.assertEqual(pairs_of(run_job(job.script, job.files, tasks, dice)), job.pairs, seed)
+    def test_such_a_job_fails_at_a_key_whose_matches_are_in_another_task(self):
+        dice = random.Random(0)
+        job = random_job(dice, 'interval')
+        with started_by_an_earlier_release():
+            self.assertEqual(pairs_of(run_job(job.script, job.files, 1, dice)), job.pairs)
+            with self.assertRaisesRegex(UnsupportedError, 'cannot match the key .*--restart.*savepoint'):
+                run_job(job.script, job.files, 3, dice)
 
     def test_a_savepoint_of_such_a_job_widens_its_groups(self):
         dice = random.Random(1)
@@ -175,7 +171,8 @@ class EarlierRelease(unittest.TestCase):
             'other': '{"at": 0, "k": "3.1"}\n{"at": 1, "k": "3.10"}\n{"at": 9, "k": 0}\n',
             'main': '{"at": 2, "k": 0}\n{"at": 3, "k": 3.1}\n{"at": 4, "k": "3.1"}\n{"at": 5, "k": "3.10"}\n',
         }
-        with started_by_an_earlier_release(), small_limits(dice):
+        ungrouped = mock.patch.object(Grouping, 'groups', lambda _, keys: keys)  # as that release stored them
+        with started_by_an_earlier_release(), ungrouped, small_limits(dice):
             old = SavepointEngine(job.script, job.files, 2, dice)
             task, number = old.feeds['main']
             later = [task.channels[number].pop() for _ in range(4)][::-1]

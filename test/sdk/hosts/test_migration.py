@@ -256,20 +256,17 @@ class MigrationTest(unittest.TestCase):
             task.load(changed)
         task.load(changed, **{'n 2': 2})
 
-    def test_a_partial_that_was_stored_as_an_inner_join_continues_as_one(self):
+    def test_an_inner_join_continues_only_without_a_default(self):
         def join(default, wrapped='partial(pair)'):
             return (f"from functools import partial\n{TIMED}def pair(r, match{default}): return [r['t'], bool(match)]\n"
                     f"s.join(s.branch(), key='k', other_key='to', after='5s', name='j')({wrapped})")
 
         task = Task(join(''))
         task.feed({'k': 'a', 'to': 'x', 't': 1}, {'k': 'b', 'to': 'a', 't': 2}, {'k': 'c', 'to': 'x', 't': 3})
-        with self.assertRaisesRegex(IncompatibleStateError, 'stored with an inner join'):
-            task.load(join('=None', 'pair'))
-        for _ in range(2):
-            with mock.patch('rainstorm.hosts.migration.warn') as warn:
-                task.load(join('=None'))
-            warn.assert_called_once()
-            task.feed({'k': 'd', 'to': 'x', 't': 4})
+        for wrapped in ('pair', 'partial(pair)'):
+            with self.assertRaisesRegex(IncompatibleStateError, 'stored with an inner join, and a default'):
+                task.load(join('=None', wrapped))
+        task.load(join(''))
         self.assertEqual(task.feed({'k': 'e', 'to': 'c', 't': 5}) + task.feed(), [[3, True]])
 
     def test_a_dataclass_that_has_gained_a_field_is_refused_until_its_objects_have_it(self):

@@ -3,20 +3,18 @@
 Only the changelog crosses a switch. SQL_SEEDS=FROM:UNTIL runs other seeds, as `npm run soak -- duckdb` does.
 """
 
-import io
 import json
 import os
 import random
 import unittest
 from collections import Counter
-from contextlib import closing, redirect_stderr
+from contextlib import closing
 from unittest import mock
 
 from edited_job import EditedJob, Refused
 from local_process import LocalProcess
 from query.test_query_edited_tasks import HALVES, KEYS, EditedTasks
 from query_task import Task
-from rainstorm import _warnings
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.sql.api import JSON_LINES, LIBRARY_VERSION, Table, UpgradeError, View, compile_query, library_version
 from rainstorm.sql.duckdb.database import Database
@@ -452,18 +450,14 @@ class TimeZones(unittest.TestCase):
             with self.subTest(query):
                 self.moved(query, zone).restart().send(self.ROWS)
 
-    def warnings_after_a_move(self, query, types):
+    def continued(self, query, types):
         rows = [{'ts': '2027-01-03T04:30:00', 'text': '2027-01-03 00:30:00 America/Havana'}]
-        _warnings._reported.clear()
-        with redirect_stderr(io.StringIO()) as stderr:
-            use(BUNDLED)
-            task = Task(query, rows, types=types).send(rows).restart().send(rows)
-            self.assertNotIn('names a zone', stderr.getvalue())
-            use(PATCH)
-            task.restart().send(rows)
-        return stderr.getvalue()
+        use(BUNDLED)
+        task = Task(query, rows, types=types).send(rows).restart().send(rows)
+        use(PATCH)
+        return task.restart().send(rows)
 
-    def test_state_from_text_that_may_name_a_zone_gets_a_warning(self):
+    def test_state_from_text_that_may_name_a_zone_is_refused(self):
         for key, types in (
             ('text::TIMESTAMPTZ', {}),
             ('try_cast([text] AS TIMESTAMPTZ[])', {}),
@@ -471,24 +465,38 @@ class TimeZones(unittest.TestCase):
             ("""from_json(to_json(text), '"timestamptz"')""", {}),
             ('text', {'text': 'TIMESTAMPTZ'}),
         ):
-            with self.subTest(key):
-                warnings = self.warnings_after_a_move(f'SELECT count(*) AS n FROM t GROUP BY {key}', types)
-                self.assertRegex(warnings, r'began on DuckDB 2\.0\.0.*names a zone.*--rebuild')
+            with self.subTest(key), self.assertRaisesRegex(UpgradeError, r'times from text.*2\.0\.0.*--keep-state'):
+                self.continued(f'SELECT count(*) AS n FROM t GROUP BY {key}', types)
 
-    def test_other_casts_get_no_warning(self):
+    def test_keep_state_vouches_for_text_with_offsets(self):
+        text = script("SELECT count(*) AS n FROM 'in' GROUP BY k::TIMESTAMPTZ")
+        rows = [{'k': '2027-01-03T04:30:00+01:00'}]
+        use(BUNDLED)
+        job = EditedJob(text)
+        job.send(rows)
+        use(PATCH)
+        with self.assertRaisesRegex(Refused, 'times from text.*pass --keep-state'):
+            job.edit(text)
+        job.edit(text, repair='if-refused')
+        job.send(rows)
+        job.restart()
+        job.send(rows)
+        self.assertEqual(rows_of(job), [(3,)])
+
+    def test_other_casts_continue(self):
         for query in (
             'SELECT text::TIMESTAMPTZ FROM t',
             'SELECT count(*) FROM t GROUP BY text, ts::TIMESTAMPTZ',
             "SELECT count(*) FROM t WHERE ts > TIMESTAMPTZ '2026-01-03 00:30:00 America/Havana'",
         ):
             with self.subTest(query):
-                self.assertNotIn('names a zone', self.warnings_after_a_move(query, {}))
+                self.continued(query, {})
 
-    def test_instants_from_a_typed_source_get_no_warning(self):
+    def test_instants_from_a_typed_source_continue(self):
         with mock.patch.object(Task, 'facts', {'types': [['ts', 'timestamptz'], ['text', 'string']]}):
-            self.assertNotIn('names a zone', self.warnings_after_a_move('SELECT count(*) FROM t GROUP BY ts', {}))
+            self.continued('SELECT count(*) FROM t GROUP BY ts', {})
 
-    def test_queries_over_instants_continue_without_a_warning(self):
+    def test_queries_over_instants_continue(self):
         def results(query, library):
             rows = [{'k': 'a', 'ts': f'2026-01-03T{time}:00Z'} for time in ('04:10', '04:20', '04:30', '07:00')]
             use(BUNDLED)
@@ -502,12 +510,10 @@ class TimeZones(unittest.TestCase):
             "SELECT count(*) AS n FROM session(timed(t, 'ts'), ts, INTERVAL '1 hour') "
             'GROUP BY window_start, window_end',
         ):
-            _warnings._reported.clear()
-            with self.subTest(query), redirect_stderr(io.StringIO()) as stderr:
+            with self.subTest(query):
                 expected = results(query, BUNDLED)
                 self.assertEqual(len(expected), 1)
                 self.assertEqual(results(query, PATCH), expected)
-                self.assertNotIn('names a zone', stderr.getvalue())
 
     def test_keep_state_accepts_the_new_rules_and_a_join_still_finds_its_rows(self):
         days = ' = '.join(self.DAY.replace('ts', f'{side}.ts::TIMESTAMPTZ') for side in 'ab')

@@ -7,7 +7,7 @@ differently too, as 2.0.1 does with `fmod()`. A group could then split, or a cha
 2. Otherwise --keep-state does not count while the running plan still works here. The edit must be exact without it.
 3. If that plan does not work here, --keep-state is the way out of a refusal. It must not change what retracts a row.
 4. Nothing may run a plan that does not work here, neither to retract its results nor to finish its windows.
-5. State that depends on changed rules of a time zone needs --keep-state.
+5. State that may depend on changed rules of a time zone needs --keep-state.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class LibraryEdit:
         edit = self._edit
         declared = self._edited.repair
         is_declared_here = declared and self._edited.plan and self._edited.plan.version == library_version()
-        if not is_declared_here and (problem := zone_problem(self._running)):  # (5)
+        if not is_declared_here and (problem := zone_problem(self._node, self._running)):  # (5)
             return self._refusal(problem, f'pass --keep-state if that affects none of its rows, or {_RESTART}')
         if is_correction:
             return as_repair(edit)

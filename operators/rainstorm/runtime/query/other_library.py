@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from ..._dataclass import replace
-from ..._warnings import warn, wrong_result
 from ...sql.api import Accepts, Handover, SqlError, UpgradeError, library_version
 from .declarations import declared_types
 from .planning import QueryQuestion, compile_final, tables_of
@@ -62,17 +61,23 @@ def compiles_alike(node: Query, running: Binding) -> bool:
     return earlier is not None and as_compiled_here(earlier, running.schemas, own) is not own
 
 
-def zone_problem(binding: Binding) -> str | None:
-    """Names the time zones on which the state depends, and for which this library has other rules."""
+def zone_problem(node: Query, binding: Binding) -> str | None:
+    """Names the time zones on which the state depends, and for which this library has, or may have, other rules."""
     plan = binding.handover.plan if binding.handover else binding.plan
     if plan is None or plan.version == library_version():
         return None
-    from ...sql.api import changed_zones
+    from ...sql.api import changed_zones, holds_parsed_times
 
     zones = [zone.title() for zone in changed_zones(plan)]
     if len(zones) > _SHOWN_ZONES_MAX:
         zones[_SHOWN_ZONES_MAX:] = [f'and {len(zones) - _SHOWN_ZONES_MAX} more']
-    return f'its state depends on time zones whose rules have changed ({", ".join(zones)})' if zones else None
+    if zones:
+        return f'its state depends on time zones whose rules have changed ({", ".join(zones)})'
+    assert binding.plan is not None
+    declared = {table.name: declared_types(node, table, schema) for table, schema in zip(node.tables, binding.schemas)}
+    if holds_parsed_times(binding.plan, node.python_functions, declared):
+        return 'its state has times from text, which may name a time zone whose rules have changed'
+    return None
 
 
 def library_problem(node: Query, binding: Binding) -> str | None:
@@ -94,28 +99,9 @@ def is_later(version: str) -> bool:
 
 def runnable_plan(node: Query, binding: Binding) -> Plan:
     """The plan of a binding for the query's present text, or an equivalent one. Raises UpgradeError."""
-    plan = _accepted_plan(node, binding)
-    if plan.version != library_version():
-        from ...sql.api import holds_parsed_times
-
-        tables = zip(node.tables, binding.schemas)
-        declared = {table.name: declared_types(node, table, schema) for table, schema in tables}
-        if holds_parsed_times(plan, node.python_functions, declared):
-            warn(
-                'zones in text',
-                wrong_result(
-                    f'a query began on DuckDB {plan.version}, and its state has times that may come from text; '
-                    f'if that text names a zone such as America/Havana, whose rules may differ in {library_version()}, '
-                    'equal times no longer match, so run `rainstorm update JOB --rebuild`'
-                ),
-            )
-    return plan
-
-
-def _accepted_plan(node: Query, binding: Binding) -> Plan:
     stored = binding.plan
     assert stored is not None
-    if problem := zone_problem(binding):
+    if problem := zone_problem(node, binding):
         raise UpgradeError(stored.version, problem, _ZONE_EDIT)
     problem = library_problem(node, binding)
     if problem is None:

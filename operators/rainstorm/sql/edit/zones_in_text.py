@@ -1,8 +1,8 @@
 """Finds out whether a query's state has times that were parsed from text, which may name a time zone.
 
 `'2027-01-03 00:30 America/Havana'` is another instant once the rules of that zone have changed, so equal text would
-fall into two groups. The state keeps only the instants, and most text has an offset. So such a query gets a warning,
-where one with a known zone is refused (`held_zones.py`). Constants do not count, because DuckDB has folded them.
+fall into two groups. The state keeps only the instants, so just the user knows whether the text named zones. Such a
+query is refused like one with a changed zone (`held_zones.py`). Constants do not count, because DuckDB has folded them.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _PARSING_CALLS = ('__cast', 'from_json', 'from_json_strict', 'json_transform', '
 def holds_parsed_times(
     plan: Plan, functions: Sequence[PythonFunction], declared: Mapping[str, Collection[str]]
 ) -> bool:
-    """`declared` has the columns of each table whose types the user has given. This library must accept the plan."""
+    """`declared` has the columns of each table whose types the user has given."""
     running = Handover(plan)
     for spec in plan.inputs:
         # An inferred column takes only offsets, and a typed source sends instants.
