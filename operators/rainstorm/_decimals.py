@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import re
 
+from ._encoding import Unreadable
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
@@ -49,10 +51,6 @@ def decimal_doubts(
             yield f"possible decimal commas in {', '.join(sure)[:SHOWN]} are not converted (csv(decimal=',') converts them)"
         if open_:
             yield ambiguous(open_)
-    elif decimal is not None and not isinstance(decimal, str):
-        unknown = [name for name in decimal if place_of(name, names) is None]
-        if unknown:
-            yield f'decimal= names {", ".join(unknown)[:SHOWN]}, but the columns are {", ".join(names)[:SHOWN]}'
     elif decimal == ',':
         columns = columns_of(names, records)
         point = point_among(columns, delimiter)
@@ -68,6 +66,22 @@ def decimal_doubts(
                 yield f'{left[:SHOWN]!r} in {name} is not a plain number and is not converted'
             elif left:
                 yield f'numbers in {name} are not converted, because {left[:SHOWN]!r} does not use a decimal comma'
+
+
+def check_listed(
+    source: str, listed: Sequence[str], names: Sequence[str], records: Sequence[Sequence[str]]
+) -> None:
+    """Refuses a name in `decimal=` that the file lacks, if it may be meant for a column that would stay unconverted."""
+    places = [place_of(name, names) for name in listed]
+    if None not in places:
+        return
+    kinds = kinds_of(names, records)
+    left = [name for place, name in enumerate(names) if place not in places and kinds[place] not in ('point', 'other')]
+    if left:
+        raise Unreadable(
+            f'`decimal` names {listed[places.index(None)]}, but {source} has no such column, so the numbers in '
+            f'{", ".join(left)[:SHOWN]} would not be converted; correct or remove that name'
+        )
 
 
 def ambiguous(columns: Sequence[str]) -> str:

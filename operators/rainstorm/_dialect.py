@@ -97,6 +97,18 @@ def find_header(dialect: Dialect, rows: Sequence[list[str]], may_have_title: boo
     return place if is_header(first, rest) and not continues_table(first, dialect.found) else None
 
 
+def check_single_column(source: str, dialect: Dialect, rows: Sequence[list[str]], place: int) -> None:
+    """Refuses `name` above `Lee, Ann`, which may be a title above a header, or a header above a value.
+
+    `rows` were cut at a detected comma and space. No blank line precedes the header, which is at `place`.
+    """
+    header, rest = rows[place], rows[place + 1:]
+    if any(len(row) > 1 for row in rows[:place]) or is_shown_header(dialect, header, names_of(header, rest), rest):
+        return
+    raise Unreadable(f"cannot determine whether {rows[0][0][:SHOWN]!r} is a title or the only column of {source}; "
+                     f"skip a title with csv(skip={place}), or read one column with csv(delimiter='\\t')")
+
+
 def check_title(source: str, rows: Sequence[list[str]], known: Sequence[str]) -> None:
     """Refuses a later file if the row above the `known` names is as wide as a record, and no row up to it is like those below."""
     names = sorted(known)
@@ -148,8 +160,13 @@ def has_needed(dialect: Dialect, names: Sequence[str]) -> bool:
 
 def is_certain(dialect: Dialect, header: Sequence[str], names: Sequence[str], rest: Sequence[Sequence[str]]) -> bool:
     """Whether the header cannot be a record, so that rows which repeat it are not records either."""
+    return bool(dialect.header) or is_shown_header(dialect, header, names, rest)
+
+
+def is_shown_header(dialect: Dialect, header: Sequence[str], names: Sequence[str], rest: Sequence[Sequence[str]]) -> bool:
+    """Whether the job uses one of its names, or one stands above numbers."""
     is_queried = any(name.lower() in dialect.queried and not is_numeric(name) for name in names)
-    return bool(dialect.header) or is_queried or has_needed(dialect, names) or has_name_above_numbers(header, without_repeats(header, rest))
+    return is_queried or has_needed(dialect, names) or has_name_above_numbers(header, without_repeats(header, rest))
 
 
 def header_notes(source: str, dialect: Dialect, header: Sequence[str] | None, names: Sequence[str],

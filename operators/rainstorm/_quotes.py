@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import re
 
+from ._encoding import Unreadable
 from .formats.csv_text import rows_in
 from .formats.header import usual_width
 
@@ -127,9 +128,11 @@ def has_blank_and_quote(rows: Sequence[Sequence[str]]) -> bool:
     return any(field[:1] == ' ' and field.lstrip(' ')[:1] == '"' for row in rows for field in row)
 
 
-def quote_doubts(text: str, delimiter: str, rows: Sequence[Sequence[str]]) -> Iterator[str]:
-    """Quotes that are read as text although they may enclose a field, a sentence each."""
+def check_unread_quotes(source: str, text: str, delimiter: str, is_declared: bool) -> None:
+    """Refuses quotes that would be read as text although they may enclose a field. `is_declared`: the delimiter is."""
     if '\\"' in text and is_escaped(text, delimiter):
-        yield 'a backslash does not escape a quote here (write "" for a quote inside a quoted field)'
-    if ' "' in text and has_blank_and_quote(rows):
-        yield 'quotes that follow a space are read as ordinary characters'
+        raise Unreadable(f'cannot read {source}: some of its quotes are escaped with a backslash, and others are not; '
+                         'write "" for each quote inside a quoted field')
+    if not is_declared and len(delimiter) == 1 and any(blanks and not behind for blanks, behind in quoted_fields(text, delimiter)):
+        raise Unreadable(f'cannot determine whether quotes after a space enclose a field of {source}; '
+                         f"if so, set `delimiter` to {delimiter + ' '!r}, and to read them as text, to {delimiter!r}")

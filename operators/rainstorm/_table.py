@@ -20,6 +20,7 @@ from ._pieces import Piece
 from ._rows import fit, row_type
 from ._warnings import visible
 from .formats.csv_text import BEFORE_QUOTES, regular_lines, lines_of, reader_of
+from .formats.stray_quotes import joined_lines
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -195,7 +196,7 @@ class TableReader:
             if any(header in rows for header in headers):
                 rows = [[] if row in headers else row for row in rows]
                 has_blank = True
-        if self.integers != () and self.delimiter[0] == ';' and self.dialect.decimal is None:
+        if self.watches_thousands(text):
             from .formats.late_thousands import check_thousands
 
             self.integers = check_thousands(self, rows, text)
@@ -212,6 +213,8 @@ class TableReader:
             mark_empty_strings(rows, text, self.delimiter, range(len(self.names)))
         made: Callable[[Iterator[Any]], Iterator[Any]] = partial(map, partial(tuple.__new__, row_type(self.names)))
         is_usual = not has_blank and set(map(len, rows)) <= {len(self.names)}
+        if self.line - first > len(rows) and self.dialect.quote is None and any(map(joined_lines, rows)):
+            is_usual = False  # so that each row is checked
         blanks: frozenset[int] = frozenset()
         if not is_usual:
             blanks = frozenset(place for place, row in enumerate(rows) if not row)
@@ -220,6 +223,13 @@ class TableReader:
         if not is_plain:
             line_of = partial(quoted_line, text, self.delimiter, first, [])
         return Piece(rows, line_of, made, self.names if is_usual else None, blanks)
+
+    def watches_thousands(self, text: str) -> bool:
+        """Whether `1.234` may be a thousand: between semicolons, or beside decimal commas in the first rows."""
+        if self.integers == () or self.dialect.decimal is not None:
+            return False
+        delimiter = self.delimiter[0]
+        return self.integers is not None or delimiter == ';' or ('"' if delimiter == ',' else ',') in text
 
     def handle_spaces(self, rows: Rows, text: str, converted: Sequence[int]) -> None:
         """Drops, marks or reports the spaces before unquoted fields. The `converted` columns have decimal commas."""
@@ -236,14 +246,8 @@ class TableReader:
     def regular_piece(self, text: str) -> Piece | None:
         """Rows that need no attention are split as they are read, which takes half the time."""
         delimiter = self.delimiter
-        watches_thousands = self.integers != () and delimiter == ';' and self.dialect.decimal is None
-        if (
-            self.decimals
-            or self.mixed_decimals
-            or watches_thousands
-            or self.header
-            and delimiter.join(self.header) in text
-        ):
+        has_header = self.header and delimiter.join(self.header) in text
+        if self.decimals or self.mixed_decimals or has_header or self.watches_thousands(text):
             return None
         lines = regular_lines(text, delimiter, len(self.names))
         if lines is None:
@@ -290,8 +294,9 @@ class TableReader:
 
     def settle(self, text: str, final: bool) -> str:
         """Finds out how the table is written, if there is enough of it; the text behind its header."""
-        from ._decimals import decimal_doubts
+        from ._decimals import check_listed, decimal_doubts
         from ._dialect import (
+            check_single_column,
             check_title,
             delimiter_of,
             find_header,
@@ -337,6 +342,8 @@ class TableReader:
         header, rest = (None, rows) if place is None else (rows[place], rows[place + 1 :])
         if place is not None and spans[place][1] > 1 + place:
             self.refuse_runaway(''.join(lines[: spans[place][1]]))
+        if place and spans[place][0] == place and self.delimiter == ', ' and not delimiter and not dialect.headers:
+            check_single_column(self.source, dialect, rows, place)
         if dialect.header is None:
             check_title(self.source, rows[place or 0 :], dialect.found)
         names = names_for(dialect, header, rest)
@@ -352,9 +359,11 @@ class TableReader:
                         f'({", ".join(row)[:SHOWN]}); pass the original files instead of concatenating them'
                     )
         if not dialect.has_other_quote and ('\\"' in text or ' "' in text):
-            from ._quotes import quote_doubts
+            from ._quotes import check_unread_quotes
 
-            notes += quote_doubts(text, self.delimiter, rows)
+            check_unread_quotes(self.source, text, self.delimiter, is_declared=bool(delimiter))
+        if isinstance(dialect.decimal, (list, tuple)) and not dialect.headers:
+            check_listed(self.source, dialect.decimal, names, rest)
         notes += decimal_doubts(dialect.decimal, names, rest, '\n'.join(map('\n'.join, rest)), self.delimiter)
         for note in notes:
             sys.stderr.write(visible(f'{self.source}: {note}\n'))

@@ -213,6 +213,8 @@ export interface SubmitClient {
   readonly hasStream: boolean;
   /** the size of its stdin, if the job reads that and it is a regular file */
   readonly stdinBytes?: number | undefined;
+  /** as in `JobSpec`, which is sent without them */
+  readonly undeclaredFormats?: readonly number[] | undefined;
 }
 
 export interface RetryRequest {
@@ -323,6 +325,7 @@ export const submitRequest = z.strictObject({
       features: z.array(text).readonly(),
       hasStream: z.boolean(),
       stdinBytes: z.int().min(0).optional(),
+      undeclaredFormats: z.array(z.int().min(0)).readonly().optional(),
     })
     .optional(),
   retry: z

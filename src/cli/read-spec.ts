@@ -20,6 +20,7 @@ import {
   refusePassword,
   sinkSpecs,
   suggest,
+  undeclaredFormats,
   withSchema,
   withSettings,
 } from '../job/index.ts';
@@ -111,7 +112,9 @@ async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
     throw fault('JOB_FILE_UNREADABLE', { path: job, reason: reasonOf(error) }, error);
   });
-  return parseJobFile(text, job, dirname(path), (script) => existsSync(script) && isStream(script));
+  const isStreamFile = (script: string): boolean => existsSync(script) && isStream(script);
+  const spec = parseJobFile(text, job, dirname(path), isStreamFile);
+  return { ...spec, undeclaredFormats: undeclaredFormats(text) };
 }
 
 function refuseQueryOptions(line: CommandLine): void {

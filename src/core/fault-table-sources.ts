@@ -132,6 +132,11 @@ export const sourceFaults = {
     exit: 2,
     says: "{source} has no column {column}, unlike other files of its source (its columns are {names}); correct the file, or read null there with source(..., optional := ['{column}'])",
   },
+  SOURCE_KEY_RENAMED: {
+    domain: 'user',
+    exit: 2,
+    says: "every row of {source} has the key {other} where other files of its source have {key}; correct the file, read both with coalesce({key}, {other}), or read null there with source(..., optional := ['{key}'])",
+  },
   SOURCE_COLUMN_NEW: {
     domain: 'user',
     exit: 1,

@@ -70,9 +70,10 @@ export class Commands {
   async #submit({ retry, ...request }: SubmitRequest): Promise<Submitted> {
     const { fs, random } = this.#options;
     const { id = randomId(random), restart } = request;
-    const { freshnessMs, ...tagged } = tagConnectors(request.spec);
+    const { freshnessMs, undeclaredFormats: own, ...tagged } = tagConnectors(request.spec);
+    const undeclaredFormats = own ?? request.client?.undeclaredFormats;
     const spec = restart ? tagged : await withStoredStageName(this.#options, tagged);
-    const command: Command = { ...request, verb: 'run', id, spec, freshnessMs };
+    const command: Command = { ...request, verb: 'run', id, spec, freshnessMs, undeclaredFormats };
     const { jobs } = await confirmLeadership(this.#options);
     // A repeated request returns the job that already has its id (2).
     let submitted: Submitted = { kind: 'new', job: id };

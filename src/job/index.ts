@@ -168,6 +168,7 @@ export {
   JOB_FILE_BYTES_MAX,
   nameFrom,
   parseJobFile,
+  undeclaredFormats,
   withName,
 } from './job-file.ts';
 export {

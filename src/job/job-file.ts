@@ -77,6 +77,12 @@ export function parseJobFile(
   return normalise(job, path, baseDir);
 }
 
+/** The numbers of the sources for which a valid job file sets no `format`. */
+export function undeclaredFormats(text: string): number[] {
+  const sources = listAt(openYaml(text).value, 'sources');
+  return [...sources.keys()].filter((i) => valueAt(sources[i], ['format']) === undefined);
+}
+
 /**
  * A job that starts or ends with a query or a Python stream may leave out its sources or its sink. They
  * default to stdin and stdout, as on the command line, and are dropped if the file has paths for its own.

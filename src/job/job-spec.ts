@@ -141,6 +141,8 @@ export interface JobSpec {
   readonly freshnessMs?: number | undefined;
   /** As submitted, the command's limit, which is stored beside the spec (`open-letters.ts`). As stored, that of its Python files. */
   readonly maxDeadLetters?: number | undefined;
+  /** The sources, by number, for which a job file sets no `format`. Only a command has this; it is never stored. */
+  readonly undeclaredFormats?: readonly number[] | undefined;
   readonly autoscale: AutoscaleSpec;
   /** `--source NAME=PATH`: replaces the paths of sources that Python files declare. */
   readonly sourcePaths?: Readonly<Record<string, string>> | undefined;

@@ -5,7 +5,7 @@ import type { JobSpec } from './job-spec.ts';
 
 /** Leaves out the settings that change no result. They are stored beside the spec, so a command can change them. */
 export function withoutCommandSettings(given: JobSpec): JobSpec {
-  const { freshnessMs: _freshness, maxDeadLetters: _limit, ...spec } = given;
+  const { freshnessMs: _freshness, maxDeadLetters: _limit, undeclaredFormats: _, ...spec } = given;
   return spec;
 }
 
@@ -26,7 +26,7 @@ export function specFingerprint(given: JobSpec): string {
  * `spec` as it is stored and sent to nodes: without the fields that say what `decodeJobSpec` fills in,
  * so that a node of format 1 takes every job that it can run.
  */
-export function storedSpec(spec: JobSpec): Record<string, unknown> {
+export function storedSpec({ undeclaredFormats: _, ...spec }: JobSpec): Record<string, unknown> {
   return withoutDefaults(spec, STORED);
 }
 

@@ -42,6 +42,6 @@ export function checkQuotes(file: string, beginning: Beginning, lines: number): 
   }
 }
 
-function nameOf(file: string): string {
+export function nameOf(file: string): string {
   return isPipe(file) ? 'stdin' : file;
 }

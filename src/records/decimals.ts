@@ -86,6 +86,11 @@ export function decimalsOf(
   return { sure, open };
 }
 
+/** Whether the column has numbers that a decimal comma would change, and none with a decimal point. */
+export function mayHaveComma(rows: readonly SampleRow[], column: number): boolean {
+  return !['point', 'other'].includes(kindOf(textsOf(rows, column)));
+}
+
 /**
  * Whether a number of the column has a decimal point and cannot be read otherwise: `1.5`, but not
  * `1.234`.

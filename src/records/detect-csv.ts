@@ -1,13 +1,7 @@
 /** Decides how a table is read, from its beginning and from what the user has said about it. */
 import { fault, truncate } from '../core/index.ts';
-import {
-  type ColumnUses,
-  decimalPlace,
-  type FieldRef,
-  isPipe,
-  type SourceSpec,
-} from '../job/index.ts';
-import { checkQuotes, checkWidth } from './check-table.ts';
+import { type ColumnUses, decimalPlace, type FieldRef, type SourceSpec } from '../job/index.ts';
+import { checkQuotes, checkWidth, nameOf } from './check-table.ts';
 import {
   columnsOf,
   type FoundColumns,
@@ -20,13 +14,14 @@ import {
   commaColumns,
   decimalsOf,
   type LeftColumn,
+  mayHaveComma,
   sampledDecimals,
   textColumns,
 } from './decimals.ts';
 import { delimiterOf } from './delimiter.ts';
 import { isNumeric, recordValueIn } from './header.ts';
 import { LeadingLines } from './leading-lines.ts';
-import { doubledQuotes, doubledRows, escapesIn, quoteDoubts } from './quotes.ts';
+import { checkUnreadQuotes, doubledQuotes, doubledRows, escapesIn } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows } from './sample-rows.ts';
 import { type Rows, tableRows } from './wide-title.ts';
 
@@ -80,7 +75,7 @@ const TEXT_SHOWN = 40;
  * @param isAll whether that is the whole source, and nothing will follow
  * @param stream of the Python file that reads it, if one does
  * @throws SOURCE_COLUMNS_UNKNOWN, SOURCE_FIRST_ROW_UNCLEAR, SOURCE_HEADERS_DIFFER, SOURCE_QUOTE_OPEN,
- * SOURCE_TOO_MANY_COLUMNS
+ * SOURCE_TOO_MANY_COLUMNS, USAGE
  */
 export function detectCsv(
   source: SourceSpec,
@@ -137,19 +132,45 @@ export function detectCsv(
   const warnings = isUndeclared ? decimalWarnings(records, names, delimiter) : [];
   const option = stream === null ? jobFileOption : stream.isQuery ? queryOption : pythonOption;
   if (!isCertain && columns.hasHeader) checkHeader(source, headerRow, records, option);
-  const quotes = source.quote === undefined ? quoteDoubts(sample, delimiter, rows) : [];
+  checkDialect(source, { text: sample, delimiter, rows, columns }, stream);
   const found = [
     delimiter[0] === '\t' ? 'tab-separated' : `delimiter '${delimiter[0]}'`,
     ...aboutHeader(columns, { given, isCertain, option }),
     ...(records.length < below.length ? ['repeated header rows are skipped'] : []),
     ...(delimiter.slice(1) === ' ' ? ['spaces before fields are skipped'] : []),
     ...(escapes ? ['quotes are escaped with a backslash'] : []),
-    ...quotes,
     ...decimals.found,
     ...decimals.doubts,
     ...warnings,
   ];
   return { ...layout, found, rows: tableRows(columns, below) };
+}
+
+interface ParsedTable {
+  readonly text: string;
+  readonly delimiter: string;
+  readonly rows: readonly SampleRow[];
+  readonly columns: FoundColumns;
+}
+
+/** Refuses a table that could just as well be cut into other fields. @throws USAGE */
+function checkDialect(source: SourceSpec, table: ParsedTable, stream: StreamTable | null): void {
+  const { delimiter, rows, columns } = table;
+  const name = nameOf(source.file);
+  const isDeclared = source.format === 'tsv' || source.delimiter !== 'auto';
+  if (source.quote === undefined) checkUnreadQuotes(name, table, isDeclared);
+
+  // `name` above `Lee, Ann` may be a title above a header, or a header above a value.
+  const { titles, headerRow, skip } = columns;
+  if (titles === 0 || isDeclared || delimiter !== ', ') return;
+  const isSingleColumn =
+    rows[titles].fields === headerRow &&
+    rows.slice(0, titles).every(({ fields }) => fields.length === 1);
+  const isNamed = stream !== null && isNamedBy(stream, columns);
+  if (!isSingleColumn || isNamed || isAboveNumbers(headerRow, recordsOf(rows, skip))) return;
+  const first = truncate(rows[0].fields[0], TEXT_SHOWN);
+  const problem = `cannot determine whether '${first}' is a title or the only column of ${name}; skip a title with \`skip\` set to ${titles}, or read one column with \`delimiter\` set to '\\t'`;
+  throw fault('USAGE', { problem });
 }
 
 /** Spells a setting the way the user would write it. */
@@ -172,7 +193,7 @@ function checkHeader(
   );
   if (value === undefined) return;
   throw fault('SOURCE_FIRST_ROW_UNCLEAR', {
-    source: isPipe(file) ? 'stdin' : file,
+    source: nameOf(file),
     reason: `'${truncate(value, TEXT_SHOWN)}' could be data`,
     header: option(true),
     record: option(false),
@@ -261,7 +282,7 @@ function refuseOtherOrder(
   });
   if (other === undefined) return;
   const line = truncate(other.fields.join(', '), LINE_SHOWN);
-  throw fault('SOURCE_HEADERS_DIFFER', { source: isPipe(file) ? 'stdin' : file, line });
+  throw fault('SOURCE_HEADERS_DIFFER', { source: nameOf(file), line });
 }
 
 /** Columns that a Python function would misread with `float()`. */
@@ -312,7 +333,7 @@ interface Decimals {
 }
 
 function decimalsFor(
-  { decimal, delimiter, partitions = [] }: SourceSpec,
+  { file, decimal, delimiter, partitions = [] }: SourceSpec,
   records: readonly SampleRow[],
   names: readonly string[],
   { stream, texts }: { stream: StreamTable | null; texts: readonly string[] },
@@ -320,7 +341,8 @@ function decimalsFor(
   if (decimal === '.') return { columns: [], found: [], doubts: [] };
   if (typeof decimal === 'object') {
     const inFile = decimal.filter((column) => !partitions.some(({ name }) => name === column));
-    return { columns: decimal, found: [], doubts: unknownColumns(inFile, names) };
+    checkListed(file, inFile, names, records);
+    return { columns: decimal, found: [], doubts: [] };
   }
   const describePlaces = (places: readonly number[]): string[] =>
     places.length > 0 ? [`decimal comma in ${namesAt(places, names)}`] : [];
@@ -343,10 +365,23 @@ function decimalsFor(
   };
 }
 
-function unknownColumns(columns: readonly FieldRef[], names: readonly string[]): string[] {
-  const unknown = columns.filter((column) => decimalPlace(column, names) < 0);
-  if (unknown.length === 0) return [];
-  return [`\`decimal\` names ${listed(unknown.map(String))}, but the file has no such column`];
+/**
+ * Refuses a name in `decimal` that the file lacks, if it may be meant for a column that would stay unconverted.
+ * @throws USAGE
+ */
+function checkListed(
+  file: string,
+  columns: readonly FieldRef[],
+  names: readonly string[],
+  records: readonly SampleRow[],
+): void {
+  const places = columns.map((column) => decimalPlace(column, names));
+  const unknown = columns.find((_, i) => places[i] < 0);
+  if (unknown === undefined) return;
+  const left = names.filter((_, place) => !places.includes(place) && mayHaveComma(records, place));
+  if (left.length === 0) return;
+  const problem = `\`decimal\` names ${unknown}, but ${nameOf(file)} has no such column, so the numbers in ${listed(left)} would not be converted; correct or remove that name`;
+  throw fault('USAGE', { problem });
 }
 
 function listed(names: readonly string[]): string {

@@ -41,3 +41,8 @@ export class Footer {
 export function totalsLabel(text: Uint8Array): string | undefined {
   return TOTALS.exec(Buffer.from(text.subarray(startOfLast(text, 1))).toString())?.[1];
 }
+
+/** The text without its last line, if that is a row of totals. */
+export function withoutTotals(text: Uint8Array): Uint8Array {
+  return totalsLabel(text) === undefined ? text : text.subarray(0, startOfLast(text, 1));
+}

@@ -28,7 +28,7 @@ export {
   type TableFields,
 } from './detect-csv.ts';
 export { encodingOf, isPlainAscii, isWholeUtf8, unmarkedUtf16 } from './encoding.ts';
-export { totalsLabel } from './footer.ts';
+export { totalsLabel, withoutTotals } from './footer.ts';
 export {
   couldContinue,
   fieldsOfFurtherFile,

@@ -1,11 +1,12 @@
 /**
  * Finds out about quotes that are written in another way than RFC 4180 has them. Where that is certain, the table is read
- * as it was meant; otherwise it is pointed out.
+ * as it was meant; otherwise it is refused.
  *
  * 1. `"5\" pipe"`: programs such as Spark and MySQL put a backslash in front of a quote. In RFC 4180 text cannot follow
  *    a closing quote, so an opening quote whose next one has a backslash in front and a letter behind tells it.
  * 2. `a, "b, c"`: a field with a blank in front of its quotes, which end right in front of the next delimiter.
  */
+import { fault } from '../core/index.ts';
 import { withDoubledQuotes, withDoubledRows } from '../tuples/index.ts';
 import { isBlankRow, type SampleRow, sampleRows, usualWidth } from './sample-rows.ts';
 
@@ -80,20 +81,24 @@ function classOf([delimiter]: string): string {
   return `\\u{${delimiter.charCodeAt(0).toString(16)}}\\r\\n`;
 }
 
-/** Quotes that are read as text although they may enclose a field, as parts of a sentence. */
-export function quoteDoubts(
-  text: string,
-  delimiter: string,
-  rows: readonly SampleRow[],
-): readonly string[] {
-  const doubts: string[] = [];
+/**
+ * Refuses quotes that would be read as text although they may enclose a field.
+ * @param isDeclared whether the user has set the delimiter, and with it what spaces mean
+ * @throws USAGE
+ */
+export function checkUnreadQuotes(
+  name: string,
+  { text, delimiter }: { readonly text: string; readonly delimiter: string },
+  isDeclared: boolean,
+): void {
   if (isEscaped(text, delimiter)) {
-    doubts.push(
-      'a backslash does not escape a quote here (write "" for a quote inside a quoted field)',
-    );
+    const problem = `cannot read ${name}: some of its quotes are escaped with a backslash, and others are not; write "" for each quote inside a quoted field`;
+    throw fault('USAGE', { problem });
   }
-  if (rows.some(hasBlankAndQuote)) {
-    doubts.push('quotes that follow a space are read as ordinary characters');
-  }
-  return doubts;
+  if (isDeclared || delimiter.length > 1 || !text.includes(' "')) return;
+  if (!quotedFields(text, delimiter).some(({ blanks, behind }) => blanks !== '' && behind === ''))
+    return;
+  const shown = delimiter === '\t' ? '\\t' : delimiter;
+  const problem = `cannot determine whether quotes after a space enclose a field of ${name}; if so, set \`delimiter\` to '${shown} ', and to read them as text, to '${shown}'`;
+  throw fault('USAGE', { problem });
 }

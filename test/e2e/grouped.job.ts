@@ -120,22 +120,33 @@ for (const [source, keyBy, code, says] of [
   });
 }
 
-test.serial('a column that project looks for, and no line has, is pointed out', async (t) => {
+test.serial('a job is refused if no record has a column of project', async (t) => {
   const place = new Place(t);
-  place.write('in.txt', 'a,b\nc,d\n');
-  for (const [column, says] of [
-    ['1', undefined],
-    [
-      '9',
-      'pick uses column 9 (counted from 0), which none of the first records has; the first record is a,b',
-    ],
+  const pick = { name: 'pick', type: 'transform', run: 'project', args: ['2'] };
+  const run = place.job({ sources: ['in'], stages: [pick], sink: { file: '-', format: 'value' } });
+  place.write('in/1.txt', 'a,b\n'.repeat(1500));
+  const refused = await place.run(run);
+  t.like(refused, { code: 2, stdout: '' });
+  t.regex(refused.stderr, /pick uses the field '2', but no record has it \(the first is a,b\)/);
+  place.write('in/2.txt', `${'c,d\n'.repeat(1500)}e,f,late\n`);
+  const { code, stdout } = await place.run(run);
+  t.is(code, 0);
+  t.regex(stdout, /^late$/m);
+});
+
+test.serial('columns of other text than commas need a declared format', async (t) => {
+  const place = new Place(t);
+  place.write('in.txt', 'a;1\nb;2\n');
+  const pick = { name: 'pick', type: 'transform', run: 'project', args: ['0'] };
+  const commas = { name: 'commas', type: 'transform', run: 'replace', args: [';', ','] };
+  const sink = { file: '-', format: 'value' };
+  for (const [format, stages, code, stdout] of [
+    [undefined, [pick], 2, ''],
+    ['csv', [pick], 0, 'a\nb\n'],
+    ['lines', [pick], 0, 'a;1\nb;2\n'],
+    [undefined, [commas, pick], 0, 'a\nb\n'],
   ] as const) {
-    const pick = { name: 'pick', type: 'transform', run: 'project', args: [column] };
-    const sink = `out${column}.txt`;
-    const { code, stderr } = await place.run(
-      place.job({ sources: ['in.txt'], stages: [pick], sink }),
-    );
-    t.is(code, 0, stderr);
-    t.is(/pick uses .*/.exec(oneLine(stderr))?.[0], says);
+    const job = place.job({ sources: [{ file: 'in.txt', format }], stages, sink });
+    t.like(await place.run(job), { code, stdout });
   }
 });

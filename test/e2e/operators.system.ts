@@ -85,7 +85,10 @@ for (const [format, line] of Object.entries(formats)) {
     const place = new Place(t);
     place.write(nasty, nastyLines);
     const sink = { file: 'out', format };
-    await place.done(t, place.job({ sources: [nasty], stages: [same], sink }));
+    await place.done(
+      t,
+      place.job({ sources: [{ file: nasty, format: 'lines' }], stages: [same], sink }),
+    );
     const expected = valuesOf(nastyLines).map((value, i) => {
       return line(`${nasty}:${i}`, value.toString('latin1'));
     });

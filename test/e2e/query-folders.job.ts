@@ -1,4 +1,5 @@
 /** For a query, a folder is the union of its files. */
+import { renameSync, utimesSync } from 'node:fs';
 import test from 'ava';
 import { withLaterColumns } from '../../src/job-manager/resolve/folder-schemas.ts';
 import { Place } from './helpers/place.ts';
@@ -178,3 +179,53 @@ test.serial(
     t.deepEqual(place.lines('out.jsonl'), ['{"id":1,"n":5}', '{"id":2,"n":null}']);
   },
 );
+
+test.serial('a followed folder checks a new file for totals and for its encoding', async (t) => {
+  const place = new Place(t);
+  const arrive = (name: string, content: string | Buffer): void => {
+    place.write(name, content);
+    utimesSync(place.path(name), 0, 0); // so that it counts as finished at once
+    renameSync(place.path(name), place.path(`in/${name}`));
+  };
+  place.write('in/1.csv', 'k,n\na,5\n');
+  place.write('copy.sql', "SELECT k, n FROM 'in'");
+  const run = ['run', 'copy.sql', '--follow', '-o', 'out.jsonl'];
+  const running = place.start(run);
+  await place.untilLines(1, 'out.jsonl');
+  arrive('2.csv', 'k,n\nsum,1\nb,2\nTotal,3\n');
+  await place.untilLines(3, 'out.jsonl');
+  arrive('3.csv', Buffer.from('k,n\nK\xf6ln,4\n', 'latin1'));
+  t.regex((await running.ended).stderr, /3\.csv: it is not UTF-8.*`encoding`/s);
+  arrive('3.csv', 'k,n\nKöln,4\nTotal,4');
+  const resumed = place.start(run);
+  await place.untilLines(4, 'out.jsonl');
+  t.is((await place.run(['stop', 'copy'])).code, 4);
+  await resumed.ended;
+  const keys = place.lines('out.jsonl').map((line) => JSON.parse(line).k);
+  t.deepEqual(keys, ['a', 'sum', 'b', 'Köln']);
+  const { stdout } = await place.run(['dlq', 'ls', 'copy', '--json']);
+  t.regex(stdout, /Total,3.*Total,4/s);
+  t.regex(stdout, /may be a row of totals/);
+});
+
+test.serial('a JSON key that a file has renamed is refused, but a sparse one is not', async (t) => {
+  const place = new Place(t);
+  const write = (name: string, ...rows: object[]): void =>
+    place.write(`in/${name}.jsonl`, rows.map((row) => `${JSON.stringify(row)}\n`).join(''));
+  const total = async (from = "'in'"): Promise<string> =>
+    (await place.run(['sql', `SELECT sum(n) AS n FROM ${from}`])).stdout;
+  write('1', { id: 1, n: 5 }, { id: 2, n: 6 });
+  write('2', { id: 3, m: 7 }, { id: 4, m: 8 });
+  const refused = await place.run(['sql', "SELECT sum(n) FROM 'in'"]);
+  t.like(refused, { code: 2, stdout: '' });
+  t.regex(refused.stderr, /2\.jsonl has the key m where other files of its source have n/);
+  t.is(await total("source('in', optional := 'n')"), '{"n":11}\n');
+  for (const rows of [
+    [{ m: 7 }, { m: 8 }, { id: 5 }],
+    [{ url: '/a' }, { url: '/b' }],
+    [{ m: 7 }],
+  ]) {
+    write('2', ...rows);
+    t.is(await total(), '{"n":11}\n');
+  }
+});

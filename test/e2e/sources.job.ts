@@ -36,7 +36,10 @@ test.serial(
     for (const { name, bytes } of shapes) place.write(name, bytes);
     const said = await place.done(
       t,
-      place.job({ sources: shapes.map(({ name }) => name), stages: [{ ...same, tasks: 2 }] }),
+      place.job({
+        sources: shapes.map(({ name }) => ({ file: name, format: 'lines' })),
+        stages: [{ ...same, tasks: 2 }],
+      }),
     );
     const expected = copiedLines(shapes);
     t.deepEqual(sortedLines(place.bytes()), expected);
@@ -82,7 +85,7 @@ for (const transport of scaled(['tcp'], ['in-process', 'tcp'])) {
     long[LINE_MAX - 1] = 0x0d; // a lone CR is a part of the line
     place.write('in.bin', Buffer.concat([Buffer.from('short\n'), long, Buffer.from('\r\nshort')]));
     const words = place.job({
-      sources: ['in.bin'],
+      sources: [{ file: 'in.bin', format: 'lines' }],
       stages: [same, { name: 'keep', type: 'aggregate', run: 'identity' }],
       sink: { file: 'out.bin', format: 'value' },
     });

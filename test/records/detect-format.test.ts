@@ -274,13 +274,13 @@ test('plain lines keep their bytes, as in jobs of format 1', async (t) => {
   }
 });
 
-test('a table that is read by lines and not as it was meant is pointed out', async (t) => {
+test('a table that is read by lines and not as it was meant needs a declared format', async (t) => {
   const rows = 'id,note\n1,ok\n'.repeat(50_000);
   const cases: readonly (readonly [string | Buffer, string, RegExp | null])[] = [
-    [`${rows}2,"two\nlines"\n${rows}`, 'in.csv', /line break inside quotes; set `format: csv`/],
+    [`${rows}2,"two\nlines"\n${rows}`, 'in.csv', /line break inside quotes/],
     [zlib.gzipSync(`${rows}2,"two\nlines"\n`), 'in.csv.gz', /line break inside quotes/],
-    ['a;b\n1;2\n', 'in.txt', /separated by ';', not by commas; set `format: csv`/],
-    [Buffer.from('stadt\nK\xf6ln\n', 'latin1'), 'in.txt', /not UTF-8; set `encoding`/],
+    ['a;b\n1;2\n', 'in.txt', /separated by ';', not by commas/],
+    [Buffer.from('stadt\nK\xf6ln\n', 'latin1'), 'in.txt', /not UTF-8/],
     [`${rows}2,"quoted, ""well""",5" pipe\n`, 'in.csv', null],
     ['it,said: "a\nb"\n', 'in.txt', null],
     [
@@ -291,9 +291,13 @@ test('a table that is read by lines and not as it was meant is pointed out', asy
     ['host1\nhost2\n', 'in.txt', null],
   ];
   for (const [content, name, says] of cases) {
-    const { note } = await detect(t, content, 'format: lines', name);
+    const { options } = jobOver(t, content, 'format: lines', name);
+    const { note } = await resolveSource(options, 0);
     if (says === null) t.is(note, null);
     else t.regex(note ?? '', says);
+    const undeclared = resolveSource({ ...options, undeclaredFormats: [0] }, 0);
+    if (note?.includes('line by line')) await t.throwsAsync(undeclared, { message: says ?? '' });
+    else t.is((await undeclared).note, note);
   }
 });
 

@@ -78,6 +78,7 @@ def csv(
     skip: int = 0,
     footer: int | None = None,
     null_padding: bool = False,
+    quote: str | None = None,
     decimal: str | Sequence[str] | None = None,
     encoding: str | None = None,
     typed: bool = False,
@@ -94,6 +95,8 @@ def csv(
         skip: The number of lines to skip before the header. By default, a title above it is detected and skipped.
         footer: The number of lines to skip at the end of each file, such as a row of totals.
         null_padding: Give None for the last fields of a row that is too short. By default, it is a dead letter.
+        quote: The quote character, or `''` if fields are never quoted. By default it is `"`, and a quoted field whose
+            lines each look like a row is a dead letter.
         decimal: `','` rewrites 1.234,56 to 1234.56 and 1.234 to 1234; a list of columns does so only in those.
             `'.'` leaves numbers unchanged, even if a job file says `format: csv`.
         typed, columns: For Parquet; see `jsonl`.
@@ -110,7 +113,7 @@ def csv(
 
     if delimiter is not None and not isinstance(delimiter, str):
         raise TypeError(f"delimiter= must be a string such as ';', not {delimiter!r}")
-    dialect = Dialect(delimiter, header, decimal, footer=footer)
+    dialect = Dialect(delimiter, header, decimal, quote, footer=footer)
     dialect.refuses_mixed_decimals = True
     dialect.pads_rows = null_padding
     form = Format('csv', encoding, skip, dialect, *_field_options(typed, columns))

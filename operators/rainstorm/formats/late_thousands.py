@@ -1,4 +1,4 @@
-"""Refuses `1.234` in a semicolon-separated file that shows no decimal point, if a step may parse its column.
+"""Refuses `1.234` beside decimal commas, or semicolons and no decimal point, if a step may parse its column.
 
 `float()` would read that as a fraction, and raise nothing. It may come far down: a list of towns sorted by size has
 `900` in its first rows.
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-from .._decimals import is_ambiguous, is_point, kind_of
+from .._decimals import COMMA, detected, is_ambiguous, is_point, kind_of
 from .._errors import UnsupportedError
 
 TYPE_CHECKING = False
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 # So much of a file chooses the columns to check.
 SAMPLE_ROWS, SAMPLE_CHARACTERS = 2000, 60_000
 GROUP = re.compile(r'\.\d{3}(?![\d.,])')
+GROUP_BETWEEN_COMMAS = re.compile(r'\.\d{3}(?![\d.])')
 
 
 def check_thousands(reader: TableReader, rows: Sequence[Sequence[str]], text: str) -> tuple[int, ...] | None:
@@ -33,10 +34,11 @@ def check_thousands(reader: TableReader, rows: Sequence[Sequence[str]], text: st
         if not any(sample):
             return None
         columns = [values_at(sample, place) for place in range(len(reader.names))]
-        if any(is_point(value) for column in columns for value in column):
+        if not _has_decimal_commas(columns, reader.delimiter):
             return ()
         integers = tuple(place for place, column in enumerate(columns) if _has_only_digits(column))
-    if not integers or not GROUP.search(text):
+    group = GROUP_BETWEEN_COMMAS if reader.delimiter[0] == ',' else GROUP
+    if not integers or not group.search(text):
         return integers
     dotted = {place: values for place in integers if '.' in ''.join(values := values_at(rows, place))}
     for place, values in dotted.items():
@@ -49,6 +51,12 @@ def check_thousands(reader: TableReader, rows: Sequence[Sequence[str]], text: st
                 "say so with csv(decimal=',') or csv(decimal='.')"
             )
     return tuple(place for place in integers if place not in dotted)
+
+
+def _has_decimal_commas(columns: Sequence[Sequence[str]], delimiter: str) -> bool:
+    if delimiter[0] == ';' and not any(is_point(value) for column in columns for value in column):
+        return True
+    return bool(detected([column for column in columns if COMMA.search('\n'.join(column))], delimiter))
 
 
 def _has_only_digits(column: Sequence[str]) -> bool:

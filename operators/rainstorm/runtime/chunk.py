@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from itertools import islice
+from itertools import islice, repeat
 from operator import itemgetter, length_hint
 
 from .._pieces import SourceValueError
 from .._rows import Row, short_row_problem
+from ..formats.stray_quotes import joined_lines, stray_quote_problem
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -14,6 +15,7 @@ if TYPE_CHECKING:
     from typing import Any, Union
 
     from .._pieces import Piece
+    from .._table import Dialect
 
     Origins = Union[None, Sequence[Any], Callable[[], Union[None, Sequence[Any]]]]
 
@@ -125,13 +127,19 @@ class Chunk:
 
 
 class SourceChunk(Chunk):
-    """The next `size` records of a piece of the input. Rows are created as they are read."""
+    """The next `size` records of a piece of the input. Rows are created as they are read.
 
-    def __init__(self, piece: Piece, size: int, rejects_short_rows: bool = False) -> None:
+    With a `dialect`, rows whose values may not be in their columns fail.
+    """
+
+    def __init__(self, piece: Piece, size: int, dialect: Dialect | None = None) -> None:
         super().__init__(piece.origins, None, None, range(piece.size), ALONE)
         self.cursor, self._piece, self._size = piece.cursor, piece, size
         self._reads_lines = False
-        self._records = map(_whole_row, piece.records) if rejects_short_rows and not piece.names else piece.records
+        self._records = piece.records
+        if dialect is not None and not piece.names:
+            trusts_quotes = dialect.quote is not None or piece.is_parsed
+            self._records = map(_whole_row, piece.records, repeat(trusts_quotes))
 
     def read(self) -> Iterator[Any]:
         records = self.cursor if self._reads_lines else self._records
@@ -147,9 +155,13 @@ class SourceChunk(Chunk):
         return next(self._piece.made(iter((item,)))) if self._reads_lines else item
 
 
-def _whole_row(row: Any) -> Any:
-    if isinstance(row, Row) and row._surplus < 0:
+def _whole_row(row: Any, trusts_quotes: bool) -> Any:
+    if not isinstance(row, Row):
+        return row
+    if row._surplus < 0:
         raise SourceValueError(short_row_problem(row, 'null_padding=True'), row)
+    if not trusts_quotes and (lines := joined_lines(row)):
+        raise SourceValueError(stray_quote_problem(lines, 'quote='), row)
     return row
 
 

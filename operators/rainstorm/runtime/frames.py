@@ -13,6 +13,7 @@ from functools import cached_property
 from ..formats.csv_text import BEFORE_QUOTES
 from ..formats.frame_libraries import frames_for
 from ..formats.frames import records_of
+from ..formats.stray_quotes import may_have_stray_quote
 from .batches import Batches
 
 TYPE_CHECKING = False
@@ -71,6 +72,9 @@ class FrameBatches(Batches):
             if delimiter.endswith(BEFORE_QUOTES) and b' "' not in data:
                 delimiter = delimiter[0]
             if len(delimiter.encode()) > 1 or form.get('decimals') or header and _may_contain(data, header):
+                return None
+            has_line_breaks = b'"' in data and data.count(b'\n') > count
+            if has_line_breaks and may_have_stray_quote(data, delimiter, len(form['names'])):
                 return None
         try:
             if not data.isascii():

@@ -140,11 +140,11 @@ class Runner:
             self.context.parse_json = _parsed if piece.is_parsed else self._json_parser(piece, source)
         self.context.may_hold = True
         dialect = source.form.dialect
-        rejects_short_rows = dialect is not None and not dialect.is_only_queried  # a query judges them itself
+        checked = None if dialect is None or dialect.is_only_queried else dialect  # a query judges its rows itself
         rest = left - size
         while left > rest:
             size = min(left - rest, self.context.chunk_records or left)
-            self.built.entries[source].emit(SourceChunk(piece, size, rejects_short_rows))
+            self.built.entries[source].emit(SourceChunk(piece, size, checked))
             left = length_hint(piece.cursor)
         self._park()
 

@@ -23,6 +23,8 @@ const PROBLEMS: Readonly<Record<BrokenLine['cause'], string>> = {
   grown: 'was read as a record without its line end, and has grown since',
   truncated: 'had no line end when the file was truncated',
   unended: 'was still incomplete when the job stopped',
+  totals:
+    'may be a row of totals; skip such rows with `footer` set to 1, or read them as records with 0',
 };
 
 interface Rejections {

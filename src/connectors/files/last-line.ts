@@ -9,6 +9,7 @@
  * E3  The live file of a single text log is never finished before the job stops. A script may open
  *     it once for each half of a line. Where E1 would count its line, the job warns instead.
  * E4  A line that does not count when the job stops becomes a dead letter.
+ * E5  A row of totals waits like a line without an end. If it stays the last, it becomes a dead letter.
  */
 import {
   type Clock,

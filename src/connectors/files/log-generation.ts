@@ -9,6 +9,7 @@
 import { crc32, present } from '../../core/index.ts';
 import type { DecimalColumns, SourceSpec } from '../../job/index.ts';
 import type { KernelPool, RecordFormat, TupleRoutes } from '../../kernels/index.ts';
+import { totalsLabel } from '../../records/index.ts';
 import type { SourceIdentity } from '../source-input.ts';
 import { DecimalCheck } from '../text/decimal-check.ts';
 import {
@@ -20,6 +21,7 @@ import {
 import { type CutRecords, RecordCutter } from '../text/record-cutter.ts';
 import { SourceText, type TextExtent } from '../text/source-text.ts';
 import { crcOfText, type TextPlace, type TextPosition } from '../text/text-identity.ts';
+import { checksTotals } from '../text/totals-check.ts';
 import { GrowingFile } from './growing-file.ts';
 import { type QuoteState, restOfRecord, unendedRecord } from './record-rest.ts';
 import { firstLinesOf } from './saved-table.ts';
@@ -52,10 +54,10 @@ export interface GenerationPlace extends TextPosition {
 
 /**
  * A line that cannot be a record: it has `grown` after it counted, was `truncated` before its end,
- * or was `unended` when the job stopped.
+ * was `unended` when the job stopped, or ends its file and may hold its `totals`.
  */
 export interface BrokenLine {
-  readonly cause: 'grown' | 'truncated' | 'unended';
+  readonly cause: 'grown' | 'truncated' | 'unended' | 'totals';
   readonly text: string;
 }
 
@@ -259,8 +261,16 @@ export class LogGeneration {
       cutter.limit = text.end;
       cut = await cutter.take(first, most);
     }
-    if (cut !== null) this.#advance(cut.text);
-    return cut;
+    if (cut === null) return null;
+    this.#advance(cut.text);
+    return cutter.limit === null ? cut : this.#rejectTotals(cut);
+  }
+
+  /** For the last cut of a file. The cutter has held back a row of totals, so that row is alone in it. */
+  #rejectTotals(cut: CutRecords): LogCut {
+    const isTotals =
+      checksTotals(this.#options.records.source) && totalsLabel(cut.text) !== undefined;
+    return isTotals ? brokenCut('totals', cut.text) : cut;
   }
 
   /**
@@ -277,6 +287,7 @@ export class LogGeneration {
     const { cutter } = this.#readerOf(source, text);
     try {
       let cut = await cutter.take(first, most);
+      const isLast = cut === null;
       cutter.limit = text.end;
       cut ??= await cutter.take(first, most);
       if (cut === null || cut.count === 0) return null; // a header may still be completed
@@ -287,7 +298,7 @@ export class LogGeneration {
         this.#place = { ...this.#place, inRecord: last.state, recordStart: offset + last.start };
       this.#reader?.text.close();
       this.#reader = await this.#openReader();
-      return cut;
+      return isLast ? this.#rejectTotals(cut) : cut;
     } finally {
       text.close();
     }
@@ -393,6 +404,7 @@ export class LogGeneration {
     this.#decimals ??= DecimalCheck.of({ name: this.#options.path, source, columns });
     const cutter = new RecordCutter({
       decimals: this.#decimals,
+      holdsTotals: checksTotals(source),
       kernels,
       text,
       offset: this.#place.offset,

@@ -103,7 +103,7 @@ async function encodingOfFurtherFile(
   source: SourceSpec,
   file: FurtherFile,
 ): Promise<string | null> {
-  const { encoding, found = [], follow } = source;
+  const { encoding, found = [], follow, pattern } = source;
   const isOpen = found.includes('encoding');
   if (!isOpen && !found.includes('utf-16')) return encoding;
   let isAll = false;
@@ -126,7 +126,8 @@ async function encodingOfFurtherFile(
   if (!isOpen) return own?.startsWith('utf-16') === true ? own : 'utf-8'; // other bytes of lines are kept
   // a log goes on as it was while it shows nothing else
   const usual = encoding.startsWith('utf-16') || encoding === 'bytes' ? 'utf-8' : encoding;
-  if (follow && (own === null || isPlainAscii(evidence))) return usual;
+  const isRotatedLog = follow && pattern !== true; // a stray byte in its first lines must not end the job
+  if (own === null ? isRotatedLog : follow && isPlainAscii(evidence)) return usual;
   if (own !== null) return own;
   if (usual !== 'utf-8') return usual; // the code page that the job has stored
   throw fault('SOURCE_ENCODING_UNKNOWN', { source: file.input.name });

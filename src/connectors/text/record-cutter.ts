@@ -8,6 +8,7 @@ import type {
   SplitSourceResult,
   TupleRoutes,
 } from '../../kernels/index.ts';
+import { withoutTotals } from '../../records/index.ts';
 import { BLOCK_TUPLES, TEXT_TUPLES } from '../../tuples/index.ts';
 import type { DecimalCheck } from './decimal-check.ts';
 import { cutLocalRange, type LocalFile } from './local-ranges.ts';
@@ -37,6 +38,8 @@ export interface RecordCutterOptions {
   readonly scale?: number;
   /** shared by all cutters of a file that needs it */
   readonly decimals?: DecimalCheck | undefined;
+  /** Until there is a `limit`, a row of totals is taken only once another row follows it. */
+  readonly holdsTotals?: boolean;
   /** set if the consumer can read ranges of the file itself */
   readonly localFile?: LocalFile | null;
 }
@@ -175,7 +178,10 @@ export class RecordCutter {
     const shares = routes.consumers * SHARE_TUPLES;
     const full = format.kind === 'text' ? TEXT_TUPLES : Math.max(scale * BLOCK_TUPLES, shares);
     const maxTuples = Math.min(most, full);
-    for (let chunk = this.#portion(maxTuples); ; chunk = buffer.bytes) {
+    const holdsTotals = this.#options.holdsTotals === true && this.limit === null;
+    const ready = holdsTotals ? withoutTotals(buffer.bytes) : buffer.bytes;
+    if (ready.length === 0) return null;
+    for (let chunk = this.#portion(ready, maxTuples); ; chunk = ready) {
       const result = await kernels.run('source', {
         format,
         tallied,
@@ -199,7 +205,7 @@ export class RecordCutter {
       this.#hasRemainder = result.lines === full && buffer.bytes.length < 1.5 * text.length;
       if (text.length > 0) return this.#used(text, result);
       // A record longer than expected: look at more.
-      if (chunk.length === buffer.bytes.length) return null;
+      if (chunk.length === ready.length) return null;
     }
   }
 
@@ -220,9 +226,8 @@ export class RecordCutter {
     return { count, blocks, text, missing, length: text.length, bytes: text.length };
   }
 
-  /** About as much of what is buffered as `count` records take, by the length of those so far. */
-  #portion(count: number): Uint8Array {
-    const { bytes } = this.#buffer;
+  /** About as much of `bytes` as `count` records take, by the length of those so far. */
+  #portion(bytes: Uint8Array, count: number): Uint8Array {
     const enough = 2 * this.#recordBytes * count;
     return enough < bytes.length ? bytes.subarray(0, enough) : bytes;
   }

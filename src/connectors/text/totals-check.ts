@@ -3,12 +3,17 @@ import { fault } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
 import { totalsLabel } from '../../records/index.ts';
 
+/** Whether the user has not said what the last row of this source's files is. */
+export function checksTotals({ format, footer }: SourceSpec): boolean {
+  return (format === 'csv' || format === 'tsv') && footer === undefined;
+}
+
 export class TotalsCheck {
   readonly applies: boolean;
   #label: string | undefined;
 
-  constructor({ format, footer }: SourceSpec) {
-    this.applies = (format === 'csv' || format === 'tsv') && footer === undefined;
+  constructor(source: SourceSpec) {
+    this.applies = checksTotals(source);
   }
 
   /** Whether the latest records end with such a row. */

@@ -1,7 +1,8 @@
 /**
- * Refuses a job before it starts if one of its files ends in a row of totals, or lacks a column of the others.
+ * Refuses a job before it starts if one of its files ends in a row of totals, lacks a column of the others, or has renamed
+ * a JSON key.
  *
- * The source task makes the same checks, also for the files that are not examined here, but it may have sent rows by then.
+ * The source task makes the first two checks, also for the files that are not examined here, but it may have sent rows by then.
  */
 import {
   type FileHeader,
@@ -13,13 +14,20 @@ import {
 } from '../../connectors/index.ts';
 import { isPipe, projectionOf, type SourceSpec } from '../../job/index.ts';
 import { type SampledJob, SourceSample } from '../resolve/source-sample.ts';
+import { checkRenamedKeys } from './renamed-keys.ts';
 
 /** Each file takes a few milliseconds. */
 const FILES_MAX = 1000;
+/** New JSON files are compared with so many of those that earlier runs have loaded. */
+const LOADED_FILES_MAX = 10;
 
-/** @throws SOURCE_TOTALS_UNCLEAR, SOURCE_COLUMN_MISSING */
+/** @throws SOURCE_TOTALS_UNCLEAR, SOURCE_COLUMN_MISSING, SOURCE_KEY_RENAMED */
 export async function checkFiles(job: SampledJob): Promise<void> {
   for (const [index, source] of job.spec.sources.entries()) {
+    if (isJsonFolder(source) && projectionOf(job.spec, index) !== undefined) {
+      const names = (await finishedFiles(job, index)).slice(0, FILES_MAX);
+      await checkRenamedKeys(job, index, { names, earlier: await loadedFiles(job, index) });
+    }
     const totals = new TotalsCheck(source);
     const hasHeaders = source.types !== undefined || headerOf(source).length > 0;
     const comparesColumns = hasHeaders && projectionOf(job.spec, index) !== undefined;
@@ -37,6 +45,19 @@ export async function checkFiles(job: SampledJob): Promise<void> {
     const refusal = missingColumn(job.spec, index, headers);
     if (refusal !== null) throw refusal;
   }
+}
+
+function isJsonFolder(source: SourceSpec): boolean {
+  const { pattern, connector, format, found, types, hasValues, hasCommitLog } = source;
+  const hasObjects = (format === 'json' || found?.includes('json-layout') === true) && !hasValues;
+  const isFolder = pattern === true && connector === undefined && !hasCommitLog;
+  return isFolder && hasObjects && types === undefined;
+}
+
+async function loadedFiles(job: SampledJob, index: number): Promise<readonly string[]> {
+  if (job.spec.sources[index].follow) return [];
+  const loaded = (await readInputList(job, index, job.fs)).filter(({ isSeen }) => isSeen);
+  return loaded.slice(-LOADED_FILES_MAX).map(({ name }) => name);
 }
 
 async function finishedFiles(job: SampledJob, index: number): Promise<readonly string[]> {
@@ -58,11 +79,6 @@ async function examined(
       ? null
       : { columns: Object.keys(parquet.types), lastRows: new Uint8Array(0) };
   }
-  // A byte order mark is enough here. Searching a long file for its first accent would take much longer.
-  const found = source.found?.map((setting) => (setting === 'encoding' ? 'utf-16' : setting));
-  const own =
-    source.pattern === true
-      ? await sample.as({ ...source, ...(found && { found }) }).ownSettings()
-      : source;
+  const own = source.pattern === true ? await sample.markedSettings() : source;
   return own && { columns: headerOf(own), lastRows: await sample.as(own).lastRows() };
 }

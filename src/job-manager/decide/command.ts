@@ -34,7 +34,8 @@ export interface Command
       | 'stateless'
       | 'dryRun'
     >,
-    Pick<UpdateRequest, 'settings' | 'freshnessMs'> {
+    Pick<UpdateRequest, 'settings' | 'freshnessMs'>,
+    Pick<JobSpec, 'undeclaredFormats'> {
   /** The id of the new job or the new code. The command's uploaded files are stored under it. */
   readonly id: string;
   /** The id or name of the job. A `run` finds it by `spec` instead. */

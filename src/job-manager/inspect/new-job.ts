@@ -228,11 +228,12 @@ async function acceptFresh(
     : job.spec;
   await makePipedFiles(fs, id, spec);
   const isReset = resetsHistory(command, role);
+  const { undeclaredFormats } = command;
   const resolved = await resolveRun(
     { ...options, isRebuild: role.rebuilt !== null },
     {
       command,
-      job: { ...job, stdinBytes: client?.stdinBytes },
+      job: { ...job, stdinBytes: client?.stdinBytes, undeclaredFormats },
       spec,
       written: facts.definition ?? spec,
       destinations,

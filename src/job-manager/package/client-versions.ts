@@ -25,7 +25,12 @@ import { streamsOf } from './package-files.ts';
 /** What this release says about itself when it submits `spec`, whose scripts are on this machine. */
 export async function describeClient(spec: JobSpec): Promise<SubmitClient> {
   const hasStream = isQueryJob(spec) || (await streamsOf(spec)).length > 0;
-  return { features: [...supportedFeatures()], hasStream };
+  const { undeclaredFormats } = spec;
+  return {
+    features: [...supportedFeatures()],
+    hasStream,
+    ...(undeclaredFormats && { undeclaredFormats }),
+  };
 }
 
 /** The client of a request from another process. The first two releases differ in the fields they send. */

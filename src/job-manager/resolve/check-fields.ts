@@ -5,14 +5,16 @@
  *
  * 1. A field that the sources cannot have is an error. A CSV file has only the columns of its header.
  *    Lines of text have named fields only if they are JSON, which the first lines show.
- * 2. A field that none of the first records has gets only a warning, because later records may have it.
+ * 2. A field that none of the first records has gets a note, because later records may have it. If none does,
+ *    the job fails at its end for a `keyBy` (`leader/missing-fields.ts`). For `project`, finished files are
+ *    searched, and the job is refused.
  * 3. A stage is checked only if nothing but filters is upstream of it, since other stages may add fields.
  * 4. For a stage with several sources, it is enough that one of them may have the field.
  * 5. But each source must have the columns that a Python file needs from it, or all its records would
  *    fail.
  */
-import type { ConnectorHost } from '../../connectors/index.ts';
-import { fault, truncate, unlistedWarning, warningLine } from '../../core/index.ts';
+import { type ConnectorHost, listFiles } from '../../connectors/index.ts';
+import { fault, truncate } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type FieldRef,
@@ -40,14 +42,15 @@ interface Job {
 /** A stage, and the numbers of the sources whose records reach it. */
 interface Reader {
   readonly stage: string;
+  readonly keyBy: readonly FieldRef[];
   readonly sources: readonly number[];
 }
 
 /**
- * Checks the fields of a resolved job. Returns a warning for each one that no sampled record has (2).
+ * Checks the fields of a resolved job. Returns a note for each one that no sampled record has (2).
  * @param bundled for each stage, the name of its bundled operator, or null for a script of the user's
  * @param columns for each source, the columns that Python files need from it
- * @throws FIELD_UNKNOWN (1)
+ * @throws FIELD_UNKNOWN (1, 2)
  */
 export async function checkFields(
   job: Job,
@@ -65,8 +68,12 @@ export async function checkFields(
   }
   const notes: string[] = [];
   for (const [i, stage] of stages.entries()) {
-    if (upstreamOf(stages, i + 1).some((input) => stages[input - 1].type !== 'filter')) continue;
-    const reader = { stage: stage.name, sources: sourcesReaching(job.spec, i + 1) };
+    if (!getsSourceRecords(job.spec, i + 1)) continue;
+    const reader = {
+      stage: stage.name,
+      keyBy: stage.keyBy,
+      sources: sourcesReaching(job.spec, i + 1),
+    };
     // Partition columns come from the names of folders, so the records do not have them.
     const partitions = reader.sources.flatMap(
       (source) => job.spec.sources[source].partitions ?? [],
@@ -82,6 +89,11 @@ export async function checkFields(
   return notes;
 }
 
+/** Whether stage number `stage` gets the records as the sources have them (3). */
+export function getsSourceRecords({ stages }: JobSpec, stage: number): boolean {
+  return upstreamOf(stages, stage).every((input) => stages[input - 1].type === 'filter');
+}
+
 /** The fields that a stage uses, by name or by column number. */
 function fieldsOf({ keyBy, args }: StageSpec, bundled: string | null): readonly FieldRef[] {
   if (bundled !== 'project') return keyBy;
@@ -89,10 +101,10 @@ function fieldsOf({ keyBy, args }: StageSpec, bundled: string | null): readonly 
   return [...keyBy, ...columns.map((text) => (/^\d+$/.test(text) ? Number(text) : text))];
 }
 
-/** Warns of fields that none of the first records has. Later records may still have them (2). */
+/** Notes the fields that none of the first records has. @throws FIELD_UNKNOWN if no later one has them (2) */
 async function absentFields(
   job: Job,
-  { stage, sources }: Reader,
+  { stage, keyBy, sources }: Reader,
   fields: readonly FieldRef[],
 ): Promise<string[]> {
   const samples: FirstRecords[] = [];
@@ -106,14 +118,38 @@ async function absentFields(
     samples.every(({ count, missing }) => missing[i] === count),
   );
   const shown = truncate(first.first ?? '', SHOWN_CHARS_MAX);
-  return absent.map((field) => {
+  const notes: string[] = [];
+  for (const field of absent) {
+    if (!keyBy.includes(field) && (await isNowhere(job, sources, field))) {
+      const remedy = typeof field === 'number' ? 'columns are numbered from 0' : 'correct the name';
+      const reason = `no record has it (the first is ${shown}); ${remedy}`;
+      throw fault('FIELD_UNKNOWN', { stage, field, reason });
+    }
     const name = typeof field === 'number' ? `column ${field} (counted from 0)` : `'${field}'`;
-    return warningLine(
-      unlistedWarning(
-        `${stage} uses ${name}, which none of the first records has; the first record is ${shown}`,
-      ),
+    notes.push(
+      `${stage} uses ${name}, which none of the first records has; the first record is ${shown}`,
     );
-  });
+  }
+  return notes;
+}
+
+/** Whether all of these sources are finished files, in which no record has the field. */
+async function isNowhere(job: Job, sources: readonly number[], field: FieldRef): Promise<boolean> {
+  const lacksField = async (sample: SourceSample): Promise<boolean> => {
+    const own = await sample.markedSettings();
+    return own !== null && sample.as(own).lacks(field);
+  };
+  for (const i of sources) {
+    const source = job.spec.sources[i];
+    if (source.follow || source.connector !== undefined) return false;
+    if (source.pattern !== true) {
+      if (await SourceSample.with(job, i, (sample) => sample.lacks(field))) continue;
+      return false;
+    }
+    for (const file of (await listFiles(job.spec, source, job.fs)) ?? [])
+      if ((await SourceSample.ofFile(job, i, file, lacksField)) !== true) return false;
+  }
+  return true;
 }
 
 /** Throws FIELD_UNKNOWN unless at least one source may have the field (4). */

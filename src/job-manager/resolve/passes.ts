@@ -41,7 +41,7 @@ import { isQueried } from '../streams/limit-tasks.ts';
 import { type InputFacts, type PlannedJob, planStreams } from '../streams/plan-streams.ts';
 import { withTableClocks } from '../streams/query-sources.ts';
 import { withoutPartitions } from '../streams/source-readers.ts';
-import { checkFields } from './check-fields.ts';
+import { checkFields, getsSourceRecords } from './check-fields.ts';
 import { checkLineEnds } from './check-line-ends.ts';
 import { checkSystems } from './check-systems.ts';
 import { checkTextOptions } from './check-text-options.ts';
@@ -73,7 +73,7 @@ export interface ResolvedJob {
   readonly skipped?: SkippedFolders | undefined;
 }
 
-export interface InputAccess {
+export interface InputAccess extends Pick<JobSpec, 'undeclaredFormats'> {
   readonly id: string;
   readonly fs: FileSystem;
   readonly host: ConnectorHost;
@@ -207,7 +207,9 @@ async function decideSources({ spec, readers, job, input }: Reading): Promise<Pa
   const optionsOf = (source: number): ResolveSourceOptions => {
     const usesColumns = spec.stages.some(
       (stage, i) =>
-        takesColumns(stage, bundled[i]) && sourcesReaching(spec, i + 1).includes(source),
+        takesColumns(stage, bundled[i]) &&
+        getsSourceRecords(spec, i + 1) &&
+        sourcesReaching(spec, i + 1).includes(source),
     );
     return { ...input, spec, usesColumns, ...readers[source] };
   };

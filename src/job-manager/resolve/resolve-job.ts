@@ -30,7 +30,9 @@ export interface ResolveJobOptions extends DescribeOptions {
 }
 
 /** A job whose Python files have described themselves. */
-export interface OpenedJob extends DescribedJob, Pick<InputAccess, 'previous'> {
+export interface OpenedJob
+  extends DescribedJob,
+    Pick<InputAccess, 'previous' | 'undeclaredFormats'> {
   /** For each source, the search for its encoding that `lookAhead` has started, if any. */
   readonly ahead: readonly (Promise<string | null> | null)[];
   /** What was decided for the job that this one continues. */
@@ -98,8 +100,8 @@ export async function resolveJob(
   const measuring = { fs, clock, host, stdinBytes: job.stdinBytes };
   const decided = job.inherited ?? (await measureInput(measured, measuring));
   const continuesJob = job.inherited !== undefined;
-  const { previous, isPreview = false } = job;
-  const input = { id, fs, host, ahead, isPreview, continuesJob, previous };
+  const { previous, undeclaredFormats, isPreview = false } = job;
+  const input = { id, fs, host, ahead, isPreview, continuesJob, previous, undeclaredFormats };
   const { readers, allowsExchanges, nodeSizes } = job;
   const allowed = { ...(readers && { readers }), allowsExchanges, nodeSizes };
   const facts = { ...decided, ...allowed, sources: listed };

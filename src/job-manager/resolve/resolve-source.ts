@@ -38,7 +38,7 @@ import {
 } from '../../records/index.ts';
 import { streamReader } from '../streams/source-readers.ts';
 import { checkFieldOptions } from './source-fields.ts';
-import { aboutEncoding, LINE_ENDS, nameOf, noteOnRawLines, quotedLine } from './source-notes.ts';
+import { aboutEncoding, checkRawLines, LINE_ENDS, nameOf, quotedLine } from './source-notes.ts';
 import { SourceSample } from './source-sample.ts';
 
 /** Matches text that is blank, begins with an array or an object, or has a whole object on a later line. */
@@ -54,7 +54,7 @@ export interface ResolvedSource {
   readonly rows?: Rows | undefined;
 }
 
-export interface ResolveSourceOptions {
+export interface ResolveSourceOptions extends Pick<JobSpec, 'undeclaredFormats'> {
   readonly id: string;
   readonly spec: JobSpec;
   readonly fs: FileSystem;
@@ -272,7 +272,9 @@ async function resolveLines(
     return { source: { ...resolved, ...layout }, note };
   }
   const isUndecoded = !isDecoded && found !== 'utf-8';
-  const note = await noteOnRawLines(source, sample, { encoding, usesColumns, isUndecoded });
+  const isDeclared = options.undeclaredFormats?.includes(index) !== true;
+  const lines = { encoding, usesColumns, isUndecoded, isDeclared };
+  const note = await checkRawLines(source, sample, lines);
   return { source: resolved, note };
 }
 

@@ -1,8 +1,8 @@
 /**
- * Words the notes that tell the user how a source is read, and warns where that is probably not what was
- * meant: for example, if a CSV file with semicolons is read as plain lines.
+ * Words the notes that tell the user how a source is read, and refuses a default that is probably not what was
+ * meant: for example, if a CSV file with semicolons would be read as plain lines.
  */
-import { truncate, unlistedWarning, warningLine } from '../../core/index.ts';
+import { fault, truncate } from '../../core/index.ts';
 import { isPipe, type SourceSpec } from '../../job/index.ts';
 import { delimiterOf, isWholeUtf8, QuotedBreaks } from '../../records/index.ts';
 import type { SourceSample } from './source-sample.ts';
@@ -36,25 +36,32 @@ interface RawLines {
   readonly isUndecoded: boolean;
   /** A stage splits the lines at commas. */
   readonly usesColumns: boolean;
+  /** The user has asked for lines, with `format: lines` or the positional command line. */
+  readonly isDeclared: boolean;
 }
 
-/** Warns if a source that is read as plain lines seems to need `format: csv` or an `encoding`. */
-export async function noteOnRawLines(
+/**
+ * Refuses a source that would be read as plain lines by default, but seems to need `format: csv` or an `encoding`.
+ * Returns the note on it otherwise.
+ * @throws USAGE
+ */
+export async function checkRawLines(
   source: SourceSpec,
   sample: SourceSample,
   lines: RawLines,
 ): Promise<string | null> {
-  const { encoding, isUndecoded, usesColumns } = lines;
+  const { encoding, isUndecoded, usesColumns, isDeclared } = lines;
   const doubts = await signsOfCsv(source, sample, lines);
-  const isCsv = doubts.length > 0 || CSV_FILE_NAME.test(source.file);
-  if (isUndecoded) doubts.push('its text is not UTF-8');
+  const remedies = doubts.length > 0 ? ['`format: csv`'] : [];
+  if (isUndecoded) {
+    doubts.push('its text is not UTF-8');
+    remedies.push('`encoding`');
+  }
   if (doubts.length === 0) return usesColumns ? noteOnWords(source, sample, encoding) : null;
-  const remedy = isCsv ? '`format: csv`' : '`encoding`';
-  return warningLine(
-    unlistedWarning(
-      `${nameOf(source)} is read line by line, but ${doubts.join(' and ')}; set ${remedy} on the source to read it correctly`,
-    ),
-  );
+  const [name, signs] = [nameOf(source), doubts.join(' and ')];
+  if (isDeclared) return `${name} is read line by line, although ${signs}`;
+  const problem = `cannot determine how to read ${name}, because ${signs}; set ${remedies.join(' and ')} on the source, or \`format: lines\` to pass its lines on as they are`;
+  throw fault('USAGE', { problem });
 }
 
 /** In lines without commas, column 0 is the whole line, although the user may expect the first word. */

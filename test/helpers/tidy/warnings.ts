@@ -55,12 +55,6 @@ export const unlistedWarnings: Readonly<Record<string, readonly string[]>> = {
   'src/job-manager/job-manager.ts': [
     'after `stop --now` during a switch, outputs are of different versions',
   ],
-  'src/job-manager/resolve/check-fields.ts': [
-    'a stage groups or filters by a field that no record has',
-  ],
-  'src/job-manager/resolve/source-notes.ts': [
-    'CSV with quotes, or text that is not UTF-8, is split as plain lines',
-  ],
   'src/job-manager/resolve/source-types.ts': [
     'bytes and durations become base64 text and integers in a new column',
   ],

@@ -8,6 +8,7 @@ from typing import Any
 import rainstorm
 from rainstorm import agg
 from rainstorm._encoding import Unreadable
+from rainstorm._errors import UnsupportedError
 from rainstorm.formats import footer
 from rainstorm.sql.uses.column_uses import parsed_names
 
@@ -107,6 +108,32 @@ class ShortRows(unittest.TestCase):
         with self.assertRaisesRegex(ValueError, 'lacks 1 of the fields.*null_padding=True'):
             rainstorm.csv().test('a,b', '1,2', '3')
         self.assertEqual(rainstorm.csv(null_padding=True).test('a,b', '1,2', '3')[1], {'a': '3', 'b': None})
+
+
+class Thousands(unittest.TestCase):
+    def test_they_are_not_parsed_beside_decimal_commas_with_any_delimiter(self) -> None:
+        for lines in (('n\tprice', '1.234\t2,05'), ('n,price', '1.234,"2,05"')):
+            with self.assertRaisesRegex(UnsupportedError, "whether '1.234' in column 'n'"):
+                rainstorm.csv().transform(lambda row: float(row.n)).test(*lines)
+
+    def test_a_list_is_no_decimal_comma(self) -> None:
+        self.assertEqual(rainstorm.csv().transform(lambda row: float(row.n)).test('n,tags', '1.234,"2,4"'), [1.234])
+
+
+class StrayQuotes(unittest.TestCase):
+    LINES = ('id,item', '1,"big', '2,tea', '3,pipe 5"', '4,cup')
+
+    def test_rows_that_a_stray_quote_has_joined_fail(self) -> None:
+        with self.assertRaisesRegex(ValueError, "spans 3 lines that each look like a row.*quote=''"):
+            rainstorm.csv().test(*self.LINES)
+
+    def test_a_declared_quote_decides(self) -> None:
+        for quote, items in (('', ['"big', 'tea', 'pipe 5"', 'cup']), ('"', ['big\n2,tea\n3,pipe 5', 'cup'])):
+            self.assertEqual([row['item'] for row in rainstorm.csv(quote=quote).test(*self.LINES)], items)
+
+    def test_other_line_breaks_in_quotes_are_text(self) -> None:
+        rows = rainstorm.csv().test('id,item', '1,"Main St, 5', 'Bonn, DE"')
+        self.assertEqual(rows, [{'id': '1', 'item': 'Main St, 5\nBonn, DE'}])
 
 
 class LetterCase(unittest.TestCase):

@@ -15,7 +15,7 @@ SOURCE_SETTINGS = ('types', 'splits', 'committed')
 # What the generator need not use, and why.
 EXEMPT = {
     **{f'{source}({option})': READ for source in ('lines', 'jsonl', 'csv') for option in ('encoding', 'skip')},
-    **{f'csv({option})': READ for option in ('footer', 'null_padding')},
+    **{f'csv({option})': READ for option in ('footer', 'null_padding', 'quote')},
     **{f'source({option})': 'is a setting of the connector that calls the function' for option in SOURCE_SETTINGS},
     **{f'csv({option})': READ for option in ('delimiter', 'header', 'decimal')},
     **{f'{source}({option})': READ for source in ('jsonl', 'csv') for option in ('columns', 'typed')},

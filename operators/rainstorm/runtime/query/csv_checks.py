@@ -1,26 +1,18 @@
-"""Finds CSV rows whose values may not be in their columns: those with a surplus or missing field, or a stray quote.
-
-A file without quoting may have a value that begins with a quote. Everything up to the next quote then reads as one
-field, in which each line has as many delimiters as a whole row. Such a row is rejected. Delimiters other than tabs also
-occur in prose, so it takes three such lines.
-"""
+"""Finds CSV rows whose values may not be in their columns: those with a surplus or missing field, or a stray quote."""
 
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 
 from ..._patterns import lazy_pattern
 from ..._rows import Row, short_row_problem, surplus_row
+from ...formats.stray_quotes import joined_lines, stray_quote_problem
 from ...graph.query import TableInput
 from ...sql.api import SqlError
 from ..context import UnsupportedError
 
-_REMEDY = """read the file with csv(..., quote := '') if it does not quote its fields, or else with quote := '"'."""
-# Two lines of an address may well have a comma each.
-_PROSE_LINES_MIN = 3
 _FENCE = lazy_pattern(r'`{3,} ?\w* *')
 
 
@@ -64,32 +56,8 @@ def check_row(row: Row, is_quote_declared: bool, pads: bool = False) -> None:
         )
     if row._surplus < 0 and not pads:
         raise ValueError(short_row_problem(row, 'null_padding := true'))
-    if _is_one_line_of_text(row):
-        return
-    fields = [field for field in row if isinstance(field, str)]
-    if is_quote_declared or len(fields) < 2 or '\n' not in ''.join(fields):
-        return
-    _check_stray_quote(fields, len(row))
-
-
-def _is_one_line_of_text(row: Row) -> bool:
-    try:
-        return '\n' not in ''.join(row)
-    except TypeError:  # a field is missing, or has been converted
-        return False
-
-
-def _check_stray_quote(fields: Sequence[str], columns: int) -> None:
-    """Joins the fields again with each usual delimiter, to see whether every line then looks like a whole row."""
-    for delimiter in '\t|;,':
-        lines = delimiter.join(fields).split('\n')
-        first, *others, last = (line.count(delimiter) for line in lines)
-        # The last line also has the fields of partition folders.
-        are_alike = 0 < first <= last and all(count == first for count in others)
-        if not are_alike or last != columns - 1:
-            continue
-        if delimiter == '\t' or (len(lines) >= _PROSE_LINES_MIN and first == last):
-            raise ValueError(f'a quoted field spans {len(lines)} lines that each look like a row; {_REMEDY}')
+    if not is_quote_declared and (lines := joined_lines(row)):
+        raise ValueError(stray_quote_problem(lines, 'quote := '))
 
 
 def retried_row(record: object, columns: Collection[str], partitions: Collection[str] = ()) -> object:
@@ -106,14 +74,3 @@ def retried_row(record: object, columns: Collection[str], partitions: Collection
     surplus = sum(name.rstrip('_') == str(place) and name not in columns for place, name in enumerate(fields))
     missing = sum(value is None for name, value in fields.items() if name not in partitions)
     return surplus_row(tuple(fields), fields.values(), surplus or -missing)
-
-
-def may_have_stray_quote(data: bytes, delimiter: str, columns: int) -> bool:
-    """False if `check_row` would find no stray quote in these rows, which use this delimiter."""
-    mark = re.escape(delimiter.encode())
-    whole_row = b'(?:[^%b\n]*%b){%d}[^%b\n]*\n' % (mark, mark, columns - 1, mark)
-    line_with_delimiter = b'[^\n]*%b' % mark
-    next_line = line_with_delimiter if delimiter == '\t' else whole_row
-    # A quote that may begin a field, and has no other after it on its line.
-    open_quote = b'"(?<![^%b\n]")[^"\n]*\n' % mark
-    return columns > 1 and re.search(open_quote + next_line, data) is not None

@@ -21,6 +21,7 @@ from ..._rows import Row
 from ..._warnings import note, warn
 from ...formats.copy_text import json_lines
 from ...formats.empty_strings import mark_empty_strings
+from ...formats.stray_quotes import may_have_stray_quote
 from ...graph.nodes import Source
 from ...graph.query import MESSAGES, ROWS, Query
 from ...graph.refusals import locating
@@ -42,7 +43,7 @@ from ..context import Failure
 from .binary_envelopes import may_have_binary
 from .chosen_decimals import check_decimals
 from .closed_tables import check_header
-from .csv_checks import check_file_columns, may_have_stray_quote, retried_row
+from .csv_checks import check_file_columns, retried_row
 from .declarations import decided_types
 from .held_batches import HeldBatch, held_sizes, joined
 from .held_sample import sample_held
