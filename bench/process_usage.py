@@ -13,8 +13,8 @@ PAGE_BYTES = os.sysconf('SC_PAGE_SIZE')
 def process_tree(pid: int) -> list[int]:
     """The process and its descendants."""
     found = [pid]
-    for listing in Path(f'/proc/{pid}/task').glob('*/children'):
-        for child in _read(listing).split():
+    for thread in _threads_of(pid):
+        for child in _read(thread / 'children').split():
             found += process_tree(int(child))
     return found
 
@@ -47,6 +47,14 @@ def _ticks_of(pid: int) -> list[int]:
     """The user and system time of a process, and then those of its ended children."""
     fields = _read(Path(f'/proc/{pid}/stat')).rpartition(')')[2].split()
     return [int(field) for field in fields[11:15]]
+
+
+def _threads_of(pid: int) -> list[Path]:
+    """Empty if the process has ended."""
+    try:
+        return list(Path(f'/proc/{pid}/task').iterdir())
+    except (FileNotFoundError, ProcessLookupError):
+        return []
 
 
 def _read(path: Path) -> str:

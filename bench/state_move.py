@@ -159,7 +159,8 @@ class Trial:
         return gap
 
     def count_takeovers(self) -> int:
-        logs = self._cluster.folder.glob('node-*/**/*.log')
+        # Not `**`, which fails if a node removes a folder of HyDFS meanwhile.
+        logs = self._cluster.folder.glob('node-*/logs/*/*.log')
         return sum(log.read_text().count('took over the state from a standby') for log in logs)
 
     def check(self) -> None:

@@ -1,13 +1,6 @@
 /** Python projects, their arguments and variables, locally and on a cluster of one node. */
 
-import {
-  appendFileSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -15,6 +8,7 @@ import test, { type ExecutionContext } from 'ava';
 import { silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
 import { Place } from '../e2e/helpers/place.ts';
+import { filesWith } from '../helpers/files-with.ts';
 import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { projectRoot, rainstorm, startProcess } from '../helpers/processes.ts';
@@ -331,11 +325,9 @@ test('a variable by name is read on the node and never stored', async (t) => {
   const words = ['run', 'signed.py', 'in.txt', '--env', 'ZONE=b=c', '--env', 'DEPOT_TOKEN'];
   const env = { DEPOT_TOKEN: `${SECRET}?`, ZONE: 'a' };
   t.deepEqual(resultOf(t, await onCluster(cwd, words, env)), [SECRET.length, 'b=c']);
-  const holders = readdirSync(data, { recursive: true, encoding: 'utf8' })
-    .filter((name) => /^(?:control|hydfs|logs)\//.test(name))
-    .map((name) => join(data, name))
-    .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile())
-    .filter((path) => readFileSync(path).includes(SECRET));
+  const holders = ['control', 'hydfs', 'logs'].flatMap((name) =>
+    filesWith(join(data, name), SECRET),
+  );
   t.deepEqual(holders, []);
   const { code, stderr } = await onCluster(cwd, [...words, '--env', 'UNSET']);
   t.is(code, 2);

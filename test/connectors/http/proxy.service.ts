@@ -11,6 +11,7 @@ import { proxyFor } from '../../../src/connectors/external/proxy-settings.ts';
 import { Client } from '../../../src/connectors/http/client.ts';
 import { Bucket } from '../../../src/connectors/s3/bucket.ts';
 import { Place, same } from '../../e2e/helpers/place.ts';
+import { filesWith } from '../../helpers/files-with.ts';
 import { rainstorm } from '../../helpers/processes.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
@@ -18,7 +19,6 @@ import { KEYS, contextOf as s3Context } from '../s3/context.ts';
 import {
   contextOf,
   downloaded,
-  filesWith,
   freePort,
   makeCertificate,
   opensslMissing,

@@ -1,5 +1,4 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { download } from '../../../src/connectors/http/download.ts';
@@ -29,15 +28,6 @@ export async function freePort(): Promise<number> {
   const receiver = await new Receiver().start();
   await receiver.stop();
   return receiver.port;
-}
-
-/** The files below `dir` that contain `text`. */
-export function filesWith(dir: string, text: string): string[] {
-  const files = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((e) =>
-    e.isFile(),
-  );
-  const paths = files.map(({ parentPath, name }) => join(parentPath, name));
-  return paths.filter((path) => readFileSync(path).includes(text));
 }
 
 export const opensslMissing =

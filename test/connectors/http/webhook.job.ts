@@ -4,10 +4,11 @@ import test from 'ava';
 import type { DeadLetterLine } from '../../../src/job/index.ts';
 import type { JobView, TaskView } from '../../../src/leader/index.ts';
 import { Place, range, same } from '../../e2e/helpers/place.ts';
+import { filesWith } from '../../helpers/files-with.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { rainstorm } from '../../helpers/processes.ts';
-import { COPY, filesWith, startReceiver } from './tools.ts';
+import { COPY, startReceiver } from './tools.ts';
 
 const records = (count: number): string[] => range(0, count).map((id) => `{"id":${id}}`);
 const textOf = (lines: readonly string[]): string => `${lines.join('\n')}\n`;

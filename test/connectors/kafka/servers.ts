@@ -9,10 +9,10 @@ import { PythonProcess } from '../python-process.ts';
 
 const script = join(import.meta.dirname, '..', '..', 'servers', 'kafka.sh');
 const check = spawnSync(script, ['check'], { encoding: 'utf8' });
-/** A broker's ports, which lie below those of outgoing connections. */
+/** A broker's ports, which lie below those of outgoing connections, and below the fixed ones of other tests. */
 const PORTS = 4;
 const PORT_MIN = 20_000;
-const PORT_MAX = 32_000;
+const PORT_MAX = 29_000;
 
 /** Why the tests cannot run here, or null. */
 export const whyNoKafka = check.status === 0 ? null : check.stderr.replace('kafka.sh:', '').trim();
