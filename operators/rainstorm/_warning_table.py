@@ -17,4 +17,5 @@ TEMPLATES: dict[str, str] = {
     'EVENT_TIME_NOT_PASSED': "the event time of the earlier query does not reach {table}, so its windows never close and its state grows; name its time in timed(), as in timed({table}, 'ts', late := '10s')",
     'STOPPED_BEFORE_CLOCK_STARTED': "{step} has no results: the job was stopped before it had caught up with its sources, so now() has no safe value",
     'OTHER_DIALECT': "PostgreSQL could give other values for {places}. The query has DuckDB's meaning. For PostgreSQL's, create it as a view in the database, and read that view.",
+    'OTHER_TEXT_RULES': "{column} of {table} has {cause}, and the query {operation} it by DuckDB's rules, which differ from PostgreSQL's. For those, create it as a view in the database, and read that view. For DuckDB's, declare the column as {type}.",
 }

@@ -67,4 +67,8 @@ export const pythonWarnings = {
     kind: 'server',
     says: "PostgreSQL could give other values for {places}. The query has DuckDB's meaning. For PostgreSQL's, create it as a view in the database, and read that view.",
   },
+  OTHER_TEXT_RULES: {
+    kind: 'server',
+    says: "{column} of {table} has {cause}, and the query {operation} it by DuckDB's rules, which differ from PostgreSQL's. For those, create it as a view in the database, and read that view. For DuckDB's, declare the column as {type}.",
+  },
 } as const satisfies Record<string, WarningRow>;

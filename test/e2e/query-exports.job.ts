@@ -27,9 +27,27 @@ test.serial('where every field is quoted, "" is null unless the column forbids i
   const { stderr } = await place.run(['run', 'load.sql']);
   for (const [name, { last }] of Object.entries(loads))
     t.like(db.prepare(`SELECT * FROM ${name} ORDER BY id DESC`).get(), last, `${name}: ${stderr}`);
-  t.deepEqual(oneLine(stderr).match(/\S+(?= quotes every field.*:= true.*:= false)/g), [
-    'unsaid.csv',
-  ]);
+  t.notRegex(stderr, /warning/);
+});
+
+test.serial('a load fails if "" turns out to differ from null after the sample', async (t) => {
+  const place = new Place(t);
+  const db = new DatabaseSync(place.write('shop.db', ''));
+  t.teardown(() => db.close());
+  const filler = `"0","${'x'.repeat(1000)}"\n`.repeat(300);
+  place.write('in.csv', `"id","note"\n"1",""\n${filler}"2",\n`);
+  const load = (from: string) =>
+    place.run(['sql', `FROM ${from}`, '-o', 'sqlite:shop.db/notes', '--replace-rows']);
+  const failed = await load("'in.csv'");
+  t.not(failed.code, 0);
+  t.regex(oneLine(failed.stderr), /both with and without quotes.*:= true.*:= false/);
+  const { code, stderr } = await load("csv('in.csv', allow_quoted_nulls := false)");
+  t.is(code, 0, stderr);
+  const rows = db.prepare('SELECT note FROM notes WHERE id > 0 ORDER BY id').all();
+  t.deepEqual(
+    rows.map(({ note }) => note),
+    ['', null],
+  );
 });
 
 test.serial('Parquet keeps partition dates, and numbers that are quoted later', async (t) => {

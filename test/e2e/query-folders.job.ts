@@ -131,14 +131,13 @@ test.serial('a partition stays text where the query compares it with part of a d
   t.like(await place.run(['sql', query, '--quiet']), { code: 0, stdout: '{"n":7}\n' });
 });
 
-test.serial('a partition that is only copied keeps its text, with a warning', async (t) => {
+test.serial('a partition that is only copied keeps its text', async (t) => {
   const place = new Place(t);
   place.write('fees/rate=9.5/day=2026-04-02/a.csv', 'n\n1\n');
   const copy = "SELECT rate, day FROM 'fees' WHERE day >= '2026-04-02'";
   const unsaid = await place.run(['sql', copy]);
   t.is(unsaid.stdout, '{"rate":"9.5","day":"2026-04-02"}\n');
-  t.regex(unsaid.stderr, /rate of fees is read as VARCHAR, but could be DOUBLE/);
-  t.notRegex(unsaid.stderr, /day of fees/, 'JSON spells a date as text anyway');
+  t.notRegex(unsaid.stderr, /warning/);
   const declared = await place.run(['sql', copy, '--types', 'rate=DOUBLE']);
   t.is(declared.stdout, '{"rate":9.5,"day":"2026-04-02"}\n');
   t.notRegex(declared.stderr, /warning/);

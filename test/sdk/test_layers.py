@@ -22,7 +22,7 @@ LAYERS = """
 """.split()
 SQL_LAYERS = """
     __init__ duckdb script meaning plan_inputs plan_exchanges plan
-    read translate uses compile infer declaring edit run parts api
+    read uses translate compile infer declaring edit run parts api
 """.split()
 
 

@@ -12,7 +12,6 @@ import sys
 from .._bytecode import kept_bytecode
 from .._dataclass import replace
 from .._traits import scheme_of, traits_of
-from .._warnings import WarningText, wrong_result
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput
 from ..graph.query_files import QueryFile
@@ -177,7 +176,7 @@ def query_node(
     """`paths` has the path or URL of each quoted table. The other arguments are those of `sql`."""
     _check_choices(emit, refresh)
     tables = tables or {}
-    own_types, shared_types, warnings = _types_option(types or {})
+    own_types, shared_types, problems = _types_option(types or {})
     with about_option(OPTIONS['time_zone']):
         zone = time_zone_named(time_zone)
     followed = _followed_tables(follow, references, paths)
@@ -205,7 +204,7 @@ def query_node(
             node: Node = quoted
         else:
             node, frame_types = _passed_table(table, tables)
-        written_types = {**_parsed(frame_types, warnings=[]), **_parsed(options.get('types', {}), warnings)}
+        written_types = {**_parsed(frame_types, problems=[]), **_parsed(options.get('types', {}), problems)}
         declared = {**not_overridden(table, written_types, shared_types), **own_types.get(table, {})}
         return TableInput(table, node, declared, key, CHANGES if is_changes else ROWS)
 
@@ -221,7 +220,7 @@ def query_node(
     nodes = [table.node for table in inputs] or [node_of(source(_no_table, bounded=True), 'sql()')]
     step = Query(query, inputs, nodes, shared_types, name)
     step.query_file = file
-    step.type_warnings = warnings
+    step.type_problems = problems
     timed_tables = {reference.name for reference in references if reference.time is not None}
     step.handles_late = bool(timed_tables) and timed_tables <= set(outline.late_tables)
     step.time_zone = zone
@@ -295,27 +294,27 @@ def _table_name(given: str, references: Sequence[Reference]) -> str:
 
 def _types_option(
     types: Mapping[str, str | Mapping[str, str]],
-) -> tuple[dict[str, dict[str, str]], dict[str, str], list[WarningText]]:
-    """The types for single tables, those for all tables, and the warnings about them."""
-    warnings: list[WarningText] = []
+) -> tuple[dict[str, dict[str, str]], dict[str, str], list[str]]:
+    """The types for single tables, those for all tables, and the problems with them."""
+    problems: list[str] = []
     with about_option(OPTIONS['types']):
-        own_types = {table: _parsed(given, warnings) for table, given in types.items() if not isinstance(given, str)}
-        shared_types = _parsed({column: given for column, given in types.items() if isinstance(given, str)}, warnings)
-    return own_types, shared_types, warnings
+        own_types = {table: _parsed(given, problems) for table, given in types.items() if not isinstance(given, str)}
+        shared_types = _parsed({column: given for column, given in types.items() if isinstance(given, str)}, problems)
+    return own_types, shared_types, problems
 
 
-def _parsed(types: Mapping[str, str], warnings: list[WarningText]) -> dict[str, str]:
-    """Adds to `warnings` for each type that a schema file would refuse. Released programs may declare those."""
+def _parsed(types: Mapping[str, str], problems: list[str]) -> dict[str, str]:
+    """Adds to `problems` for each type that no column can have. A query is refused for those when it is compiled."""
     if not types:
         return {}
     with kept_bytecode():
-        from ..sql.api import parse_sql_type, sql_type
+        from ..sql.api import parse_sql_type
 
     kinds = {}
     for column, text in types.items():
         kinds[column], problem = parse_sql_type(text)
         if problem:
-            warnings.append(wrong_result(f'{column} is read as {sql_type(kinds[column])}, because {problem}'))
+            problems.append(f'for the column {column}, {problem}')
     return kinds
 
 

@@ -6,6 +6,8 @@ into a table (`hosts/loaded_columns.py`).
 
 from __future__ import annotations
 
+import re
+
 from .csv_text import lines_of, reader_of
 
 TYPE_CHECKING = False
@@ -34,3 +36,17 @@ def quotes_every_field(text: str, delimiter: str) -> bool:
     # What stands outside the quotes. Two adjacent quotes inside a field leave an empty string here.
     outside = set(text.split('"')[::2])
     return all(part.strip(' ') == delimiter[0] or not part.strip(' \r\n') for part in outside)
+
+
+def spellings_of_empty(text: str, delimiter: str) -> set[str]:
+    """How rows that quote all their values write an empty field: as `""`, as nothing, or both."""
+    separator = re.escape(delimiter[0])
+    found = set()
+    if re.search(rf'(?:^|{separator}) *""(?:{separator}|\r?$)', text, re.MULTILINE):
+        found.add('""')
+    # What stands outside the quotes, as if a line had ended before the text.
+    for part in set(f'\n{text}'.split('"')[::2]):
+        gap = part.replace(' ', '')
+        if delimiter[0] in gap and len(gap) > 1 and not gap.strip(f'{delimiter[0]}\r\n'):
+            found.add('')
+    return found

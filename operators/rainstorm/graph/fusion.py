@@ -63,7 +63,7 @@ class FusedQuery(Query):
         self.rejects_as = members[0].rejects_as
         self.time_zone = members[0].time_zone
         self.python_functions = list(functions.values())
-        self.type_warnings = [warning for member in members for warning in member.type_warnings]
+        self.type_problems = [problem for member in members for problem in member.type_problems]
         self.outputs: dict[Node, Node] = {}  # what takes the place of each exposed member
         for position, member in enumerate(exposed):
             self.outputs[member] = QueryOutput(self, position) if len(exposed) > 1 else self

@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from .._table import Dialect
-    from .._warnings import WarningText
     from ..runtime.query.result_form import ResultReaders
     from ..sql.api import Place, PythonFunction, Reference, Spelling
     from .followed_views import Expansion
@@ -203,7 +202,7 @@ class Query(Node):
     refresh = 'auto'  # who computes the views that it follows, unless a COPY says otherwise
     expansion: Expansion | None = None  # set by the host if it follows views
     result_readers: ResultReaders | None = None  # set by the host that compiles it
-    type_warnings: Sequence[WarningText] = ()  # about the types that it declares
+    type_problems: Sequence[str] = ()  # with the types that it declares
     stored_edition: int | None = None  # the edition of the compiler's rules that made its stored plan
 
     def __init__(

@@ -45,7 +45,7 @@ from ..sql.api import (
 from .clock_checks import check_clock, check_histories, check_idle, check_watermarks
 from .compiled_frame import compiled_frame
 from .folders import add_filename
-from .loaded_columns import decide_quoted_nulls, quoted_null_warnings
+from .loaded_columns import decide_quoted_nulls
 from .lookup_tables import add_lookup_facts
 from .new_tables import NewTable
 from .query_edits import as_next_revision, correctable_revisions, is_same_edit
@@ -299,7 +299,6 @@ def _compile(node: Query, schemas: list[Schema], tables: list[NewTable], later: 
     if plan is None:
         return None
     for new in tables:
-        plan.warnings += quoted_null_warnings(new, plan)
         if new.table.listed_columns and new.facts:
             plan.notes += check_columns(new.table, new.facts, plan.used[new.table.name])
     return plan

@@ -113,7 +113,7 @@ def _add_choice_of_text(node: Query, schema: Schema, facts: Facts, name: str) ->
         values=[value for partition, value in facts.get('partitionSample', ()) if partition == name and value],
         uses=text_uses(node.text, name, kind, schema.types.kinds),
         is_declared=any(column['name'] == name for column in facts.get('logged', ())),
-        sees_types=bool(readers and readers.see_types()),
+        feeds_query=bool(readers and readers.include_query()),
         writes_parquet=bool(readers and readers.write_parquet()),
     )
     schema.types = with_alternative(with_partition(schema.types, name, chosen, doubt=''), name, alternative)

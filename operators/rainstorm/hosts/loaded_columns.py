@@ -2,11 +2,11 @@
 
 Databases write `""` for an empty string and nothing for a null, so a load keeps the two apart. An exporter that quotes
 every field writes `""` for both. In such a file it is null, except for a column whose target forbids nulls.
+If later rows show that the file does keep the two apart, the job fails (`runtime/query/quoted_nulls.py`).
 """
 
 from __future__ import annotations
 
-from .._warnings import WarningText, wrong_result
 from ..formats.empty_strings import quotes_every_field
 from ..graph.nodes import Source
 from ..graph.query import ROWS
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from ..graph.graph import Graph
     from ..graph.query import Query
     from ..runtime.query.schema import Schema
-    from ..sql.api import Plan
     from .new_tables import NewTable
 
     # For each column, the sinks that get it, each with the name that it has there.
@@ -64,8 +63,6 @@ def decide_quoted_nulls(
             if any(name.lower() in not_null.get(sink, ()) for sink, name in targets[column])
         ]
         schema.quoted_nulls = [column for column in schema.columns or () if column not in schema.loaded]
-        is_whole = new.facts['isAll'] and not (schema.followed or new.facts['isFolder'])
-        new.has_quoted_empties = not is_whole or any('""' in text for text, _ in _sampled_texts(new.facts, samples))
 
 
 def is_fully_quoted(facts: Mapping[str, Any], samples: bytes) -> bool:
@@ -81,14 +78,3 @@ def _sampled_texts(facts: Mapping[str, Any], samples: bytes) -> list[tuple[str, 
         if 'csv' in file and (text := samples[slice(*file['sample'])].decode(errors='replace')):
             texts.append((text, file['csv']['delimiter']))
     return texts
-
-
-def quoted_null_warnings(new: NewTable, plan: Plan) -> list[WarningText]:
-    has_text = any('string' in spec.columns.values() for spec in plan.inputs if spec.name == new.table.name)
-    if new.table.quotes_all or not (new.has_quoted_empties and has_text):
-        return []
-    problem = (
-        f'{new.table.name} quotes every field, so "" is loaded as null unless the column forbids nulls; choose with '
-        'csv(..., allow_quoted_nulls := true) for nulls, or allow_quoted_nulls := false for empty strings'
-    )
-    return [wrong_result(problem)]

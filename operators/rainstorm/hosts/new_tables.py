@@ -52,7 +52,6 @@ class NewTable:
     ) -> None:
         self.table = table
         self.facts = sources.get(graph.names[table.origin], {})
-        self.has_quoted_empties = False  # it quotes every field, and may have empty ones (`loaded_columns.py`)
         with about_table(table.name):
             if table.expects_parquet:
                 check_parquet(table, self.facts)

@@ -16,7 +16,7 @@ TypeOrigin = Literal['declared', 'inferred', 'listed']
 
 
 class Spelling(TypedDict, total=False):
-    """How a CSV table writes its numbers and dates (`read/spellings.py`)."""
+    """How a table writes its numbers and dates (`read/spellings.py`)."""
 
     thousands: str
     # Patterns of `strptime`.
@@ -29,6 +29,8 @@ class Spelling(TypedDict, total=False):
     declared_commas: list[str]
     # The text columns that the query casts to a number. The compiler fills it if it is there.
     cast: list[str]
+    # The JSON columns whose maps the query compares, so that the order of their keys must not matter.
+    sorted_maps: list[str]
     # Those of `commas` in which 1,200 is not a number either, because little else in the file suggests decimal commas.
     unsure: list[str]
     # The text columns that hold numbers for a sink to parse. A table of any format may have them.

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import test from 'ava';
 import { Workshop } from '../../crash/program.ts';
 import { Place, range } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { scaled } from '../../helpers/soak.ts';
@@ -109,6 +110,25 @@ testUnless(postgresMissing, 'a query follows a table as it gains and loses a key
   }
   await place.done(t, ['stop', 'calls']);
   t.deepEqual(await slotsOf('calls'), []);
+});
+
+testUnless(postgresMissing, 'a query fails rather than lose a new column', async (t) => {
+  const { place, start, untilLine, url } = placeOf(t);
+  await server.sql('CREATE TABLE pets (id int PRIMARY KEY); INSERT INTO pets VALUES (1)');
+  const options = ['--follow', '--name', 'pets', '--to', 'out.jsonl'];
+  const all = ['sql', `FROM '${url('pets')}'`, ...options];
+  const job = start(all);
+  await untilLine('out.jsonl', /"id":1/);
+  await server.sql('ALTER TABLE pets ADD name text; INSERT INTO pets VALUES (2)');
+  await untilLine('out.jsonl', /"id":2/);
+  await server.sql("INSERT INTO pets VALUES (3, 'Rex')");
+  const { code, stderr } = await job.ended;
+  t.is(code, 1);
+  t.regex(oneLine(stderr), /would lack the field name, .* has gained; .*--restart/);
+  t.notRegex(place.text('out.jsonl'), /"id":3/);
+  start([...all, '--restart']);
+  await untilLine('out.jsonl', /"id":3,"name":"Rex"/);
+  await place.done(t, ['stop', 'pets']);
 });
 
 testUnless(postgresMissing, 'a query waits for the snapshot of its table', async (t) => {

@@ -64,12 +64,14 @@ const MORE_EQUAL = [
   "SELECT name, upper(name) AS u FROM users WHERE name = 'ann' OR name LIKE 'B%'",
 ];
 const WARNED = [
-  'SELECT id FROM tickets ORDER BY ip',
   "SELECT max(n) AS n FROM (SELECT name || '!' AS n FROM users) q",
+  "SELECT id, replace(mail, 'ann', '') AS m FROM tickets",
+];
+const REFUSED = [
+  'SELECT id FROM tickets ORDER BY ip',
   "SELECT id FROM tickets WHERE (priority, id) > ('medium', 0)",
   'SELECT mail FROM users UNION SELECT mail FROM tickets',
   'SELECT mail, count(*) AS n FROM tickets GROUP BY ROLLUP (mail)',
-  "SELECT id, replace(mail, 'ann', '') AS m FROM tickets",
 ];
 
 test.before(async () => {
@@ -123,8 +125,12 @@ testUnless(postgresMissing, 'numeric, money, enums and citext give its results',
 });
 
 testUnless(postgresMissing, 'a column keeps its meaning in every clause', async (t) => {
-  const outcomes = await queryOutcomes(t, [...MORE_EQUAL, ...WARNED]);
-  t.deepEqual(outcomes, { ...all(MORE_EQUAL, 'equal'), ...all(WARNED, 'warned') });
+  const outcomes = await queryOutcomes(t, [...MORE_EQUAL, ...WARNED, ...REFUSED]);
+  t.deepEqual(outcomes, {
+    ...all(MORE_EQUAL, 'equal'),
+    ...all(WARNED, 'warned'),
+    ...all(REFUSED, 'refused'),
+  });
 });
 
 testUnless(postgresMissing, 'no type differs without a warning or a refusal', async (t) => {

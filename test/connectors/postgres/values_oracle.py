@@ -194,7 +194,7 @@ class Samples:
             plan, rows = run(self.query(shape, parts, 't'), {'t': {**self.facts, 'types': types}})
         except (SqlError, AssertionError) as error:
             if len(parts) == 1:
-                is_refused = str(error).startswith('invalid query') or 'cast the column in the query' in str(error)
+                is_refused = re.search('^invalid query|cast the column in the query|as plain text', str(error))
                 return dict.fromkeys(parts, 'refused' if is_refused else f'failed: {error}')
             items = list(parts.items())
             halves = items[: len(items) // 2], items[len(items) // 2 :]
@@ -216,7 +216,10 @@ def query_outcome(sql, tables, theirs):
     if theirs is None:
         return 'PostgreSQL refuses it'
     is_followed = not re.search(r'ORDER BY [^)]*$', sql)
-    plan, ours = run(sql, tables, is_followed)
+    try:
+        plan, ours = run(sql, tables, is_followed)
+    except SqlError as error:
+        return 'refused' if 'as plain text' in str(error) else f'failed: {error}'
     if plan.warnings:
         return 'warned'
     if is_followed:

@@ -5,19 +5,7 @@ const PACKAGE = 'operators/rainstorm/';
 const MECHANISM = `${PACKAGE}_warnings.py`;
 
 /** The warnings that report a wrong or missing result, and so have no row. This list may only shrink. */
-export const wrongResultsInPython: Readonly<Record<string, readonly string[]>> = {
-  'api/query.py': ['a declared type that cannot be checked is replaced with another'],
-  'hosts/loaded_columns.py': ['"" is loaded as null if a file quotes every field'],
-  'sql/infer/choose/alternatives.py': ['a type is guessed, and the other would give other results'],
-  'sql/infer/choose/shapes.py': [
-    'strings in a JSON column keep their quotes, its numbers sort as text, or members are not found',
-  ],
-  'sql/read/new_fields.py': ['the results lack a field that the schema of a source has gained'],
-  'sql/translate/translation.py': [
-    'PIVOT or COLUMNS() may round a numeric',
-    'an enum, a padded string or a collated one is compared as plain text',
-  ],
-};
+export const wrongResultsInPython: Readonly<Record<string, readonly string[]>> = {};
 
 /** The files that show a message which was made elsewhere: by the engine, by a plug-in, or for a plan. */
 const RELAYS = [

@@ -108,13 +108,26 @@ class Maps(unittest.TestCase):
             self.assertEqual(run(query, text, 't.jsonl'), ([(expected,)], ''), query)
         [(props,)], stderr = run('SELECT props FROM FILE LIMIT 1', text, 't.jsonl')
         self.assertEqual(props, {'field0': 0} | {f'field{n}': None for n in range(1, 15)})
-        self.assertRegex(stderr, r'props of t is read as STRUCT.*could be MAP\(VARCHAR, BIGINT\)')
+        self.assertEqual(stderr, '')
+
+    def test_an_object_that_becomes_text_has_only_its_own_keys(self):
+        text = json_lines({'tags': {f't{n % 15}': 1}} for n in range(60))
+        for spelled in ('tags::VARCHAR', 'to_json(tags)', "concat('', tags)"):
+            query = f"SELECT count(*) FROM FILE WHERE {spelled} LIKE '%t7%'"
+            self.assertEqual(run(query, text, 't.jsonl'), ([(4,)], ''), spelled)
+
+    def test_maps_are_equal_in_any_order_of_their_keys(self):
+        pairs = [[f'a{n}', f'b{n}'][::step] for n in range(150) for step in (1, -1)]
+        for nested in (lambda tags: tags, lambda tags: {'n': 1, 'all': [tags], 'none': None}):
+            rows = [{'o': nested(dict.fromkeys(keys, 1))} for keys in pairs]
+            found, _ = run('SELECT o, count(*) FROM FILE GROUP BY o', json_lines([*rows, {'o': None}]), 't.jsonl')
+            self.assertCountEqual(found, [*((row['o'], 2) for row in rows[::2]), (None, 1)])
 
     def test_objects_whose_keys_continue_after_the_sample_are_maps(self):
         rows = [{'pad': 'x' * 5000, 'props': {f'k{n}': n}} for n in range(70)]
         found, stderr = run('SELECT props FROM FILE', json_lines(rows), 't.jsonl')
         self.assertEqual(found, [(row['props'],) for row in rows])
-        self.assertIn('is read as MAP', stderr)
+        self.assertEqual(stderr, '')
 
     def test_the_values_of_a_map_have_a_type(self):
         self.assertEqual(self.type_of([{'7': '2026-01-05'}, {'8': None}]), 'map<string,date>')

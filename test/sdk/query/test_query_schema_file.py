@@ -146,11 +146,11 @@ class WithoutSchemaFile(unittest.TestCase):
             with self.subTest(kind):
                 self.assertEqual(self.declared(kind, [*good, *bad])[:2], (sorted(good.values()), len(bad)))
 
-    def test_a_type_that_cannot_be_checked_gets_a_warning(self):
-        for kind, used in ('UINTEGER', 'BIGINT'), ("ENUM('1')", 'VARCHAR'):
-            values, _, said = self.declared(kind, ['1'])
-            self.assertEqual(values, ['1'])
-            self.assertIn(f'v is read as {used}, because values cannot be checked against {kind}; declare {used}', said)
+    def test_a_type_that_cannot_be_checked_is_refused(self):
+        for kind, other in ('UINTEGER', 'BIGINT'), ("ENUM('1')", 'VARCHAR'):
+            with self.assertRaisesRegex(Exception, f'column v, values cannot be checked against .*; declare {other}'):
+                self.declared(kind, ['1'])
+            self.assertEqual(self.declared(other, ['1'])[0], ['1'])
 
     def test_only_a_declared_number_with_a_declared_comma_may_begin_with_it(self):
         values = [',50', '-,25']

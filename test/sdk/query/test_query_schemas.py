@@ -55,13 +55,9 @@ class RegisteredTypes(unittest.TestCase):
         found = table('FROM t', DEBEZIUM, types=types)['columns']
         self.assertEqual(found, {'paid': 'int64', 'born': 'date', 'rate': 'decimal'})
 
-    def test_a_time_that_was_an_integer_gets_a_warning_if_the_results_show_it(self):
-        def warnings(query, **options):
-            return ' '.join(compiled(query, DEBEZIUM, **options)['plan']['warnings'])
-
-        self.assertRegex(warnings('SELECT paid FROM t'), 'paid of t is read as TIMESTAMP.*could be BIGINT')
-        self.assertEqual(warnings('SELECT year(paid) FROM t'), '')
-        self.assertEqual(warnings('SELECT paid FROM t', types={'paid': 'TIMESTAMP'}), '')
+    def test_a_time_has_the_type_of_its_schema_without_a_warning(self):
+        plan = Binding.decode(compiled('SELECT paid FROM t', DEBEZIUM)['binding']).plan
+        self.assertEqual((plan.columns, plan.warnings), ({'paid': dict(DEBEZIUM['registered'])['paid']}, []))
 
     def test_values_that_another_step_reads_stay_plain(self):
         found = table('FROM t', DEBEZIUM, is_shared=True)

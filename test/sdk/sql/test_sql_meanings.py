@@ -31,6 +31,9 @@ COLUMNS = {
     'k': ('string', Meaning('enum', 'kind', labels=('a',), text_collation='de_DE')),
     'a': ('list<string>', Meaning('plain', 'text', depth=1)),
     'p': ('string', Meaning('char', 'bpchar', size=2)),
+    'i': ('string', Meaning('other', 'inet')),
+    's': ('string', Meaning('text', 'text', collation='en_US')),
+    'u': ('string', Meaning('text', 'text', collation='caseless', is_inexact=True)),
 }
 
 
@@ -101,11 +104,15 @@ class FewerPlaces(unittest.TestCase):
             one.put(10, '1')
         self.assertEqual(widened.flushed(), fresh.flushed())
 
-    def test_a_query_that_cannot_be_traced_warns_of_each_numeric_that_it_reads(self):
-        table = Table({'a': 'decimal', 'b': 'decimal'}, meanings={'a': NUMERIC, 'b': NUMERIC})
-        self.assertEqual(compile_query('SELECT b FROM t', {'t': table}).warnings, [])
-        (warning,) = compile_query("SELECT COLUMNS('b') FROM t", {'t': table}).warnings
-        self.assertRegex(warning, '^b of t is a DECIMAL with up to 20 places.* may give it fewer')
+    def test_a_query_that_cannot_be_traced_rounds_no_numeric_unless_it_casts_it(self):
+        union = 'SELECT n FROM t UNION ALL BY NAME SELECT 1::DECIMAL(38,2) AS n WHERE false'
+        self.assertEqual(planned(union).warnings, [])
+        self.assertEqual(results(union, n=['"1.250"']), ['{"n":1.25}'])
+        with closing(View(planned(union))) as view:
+            ((_, problem),) = view.absorb('t', b'{"n":"1.255"}\n', JSON_LINES).rejected
+        self.assertIn('more than 2 decimal places', problem)
+        for sql, n in ("SELECT COLUMNS('n') FROM t", 1.255), ("SELECT COLUMNS('n')::DECIMAL(38,2) FROM t", 1.26):
+            self.assertEqual([json.loads(row) for row in results(sql, n=['"1.255"'])], [{'n': n}])
 
     def test_no_value_is_rounded_for_another(self):
         query = Followed(self, 'SELECT sum(n) FROM t')
@@ -212,9 +219,34 @@ class Meanings(unittest.TestCase):
         self.assertEqual([one.meanings['x'].kind for one in plan.each_output()], ['enum', 'numeric'])
         self.assertEqual(plan.warnings, [])
 
-    def test_columns_that_cannot_be_traced_are_numbers_or_get_a_warning(self):
+    def test_columns_that_cannot_be_traced_are_numbers(self):
         self.assertEqual(results("SELECT max(COLUMNS('n')) FROM t", n=['"9"', '"10"']), ['{"n":10.000000000}'])
-        self.assertRegex(planned("SELECT max(COLUMNS('e')) FROM t").warnings[0], '^e of t has the type size')
+
+    def test_a_query_that_would_ignore_the_order_or_equality_of_a_type_is_refused(self):
+        for sql, column in (
+            ("SELECT max(COLUMNS('e')) FROM t", 'e'),
+            ("SELECT (e, 1) > ('small', 0) FROM t", 'e'),
+            ('SELECT median(e) FROM t', 'e'),
+            ('SELECT i FROM t ORDER BY i', 'i'),
+            ('SELECT max((i, 1)) FROM t', 'i'),
+            ('SELECT c FROM t UNION SELECT c FROM t', 'c'),
+            ("SELECT DISTINCT COLUMNS('c') FROM t", 'c'),
+            ('SELECT count(DISTINCT u) FROM t', 'u'),
+        ):
+            with self.subTest(sql), self.assertRaisesRegex(SqlError, f'{column} of t has the .* as VARCHAR'):
+                planned(sql)
+
+    def test_a_query_that_does_not_depend_on_those_is_accepted(self):
+        for sql in (
+            "SELECT COLUMNS('^[ecui]$') FROM t",
+            'SELECT e, c FROM t UNION ALL BY NAME SELECT c, e FROM t',
+            "FROM (SELECT s, e FROM t) PIVOT (count(*) FOR e IN ('small', 'large')) ORDER BY 1",
+            'SELECT mode(e), mode() WITHIN GROUP (ORDER BY e), histogram(e) FROM t',
+            "SELECT list_filter(list(e), lambda one: one = 'small') FROM t",
+            "SELECT split_part(c, '@', 2) FROM t WHERE i = '10.0.0.1' ORDER BY i::VARCHAR, s",
+        ):
+            with self.subTest(sql):
+                self.assertTrue(planned(sql).columns)
 
 
 if __name__ == '__main__':

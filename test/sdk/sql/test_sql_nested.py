@@ -6,14 +6,13 @@ import json
 import unittest
 
 from rainstorm.sql.api import JSON_LINES, Table, View, compile_query, infer_columns
-from rainstorm.sql.read import new_fields
 
 
 class NestedJson(unittest.TestCase):
-    def read(self, sample, *lines):
-        """The results of `FROM t` and the numbers of the rejected lines. Each line is a batch."""
+    def read(self, sample, *lines, query='FROM t'):
+        """The results of the query and the numbers of the rejected lines. Each line is a batch."""
         columns, _ = infer_columns(sample.encode(), JSON_LINES)
-        plan = compile_query('FROM t', {'t': Table(columns, True, inferred=tuple(columns), is_open=True)})
+        plan = compile_query(query, {'t': Table(columns, True, inferred=tuple(columns), is_open=True)})
         with contextlib.closing(View(plan)) as view:
             batches = (f'{line}\n'.encode() for line in lines)
             rejected = [n for n, data in enumerate(batches) if view.absorb('t', data, JSON_LINES).rejected]
@@ -32,9 +31,8 @@ class NestedJson(unittest.TestCase):
         lines = [f'{{"a":{one}}}' for one in accepted + rejected]
         lines[0] = f'\f{lines[0]}\v'
         expected = ['{"a":1}'] * len(accepted), list(range(len(accepted), len(lines)))
-        with contextlib.redirect_stderr(io.StringIO()):
-            self.assertEqual(self.read('{"a":1}', *lines), expected)
-            self.assertEqual(self.read('{"a":1}', '\n'.join(lines)), (expected[0], [0]))
+        self.assertEqual(self.read('{"a":1}', *lines, query='SELECT a FROM t'), expected)
+        self.assertEqual(self.read('{"a":1}', '\n'.join(lines), query='SELECT a FROM t'), (expected[0], [0]))
 
     def test_a_sample_whose_lines_all_repeat_a_field_has_columns(self):
         columns, _ = infer_columns(b'{"level":"a","n":1,"level":"b"}\n', JSON_LINES)
@@ -93,24 +91,21 @@ class NestedJson(unittest.TestCase):
         rows, warnings, _ = self.run_query(f'SELECT [{late}] AS late FROM t', sample)
         self.assertEqual((rows, warnings), ([{'late': [False] * 3}, {'late': [True] * 3}], ''))
 
-    def test_a_new_field_is_reported_if_the_query_reads_its_object_as_json(self):
+    def test_a_new_field_rejects_its_row_if_the_query_reads_its_object_as_json(self):
         reads = "o->>'f0'", "o->'f1'", "json_extract_string(o.u, '$.f2')", 'o::VARCHAR', 'o.u.n'
         for n, read in enumerate(reads):
-            new_fields._reported.clear()
-            later = f'{{"o":{{"f{n}":1,"u":{{"f{n}":1}}}}}}\n'
-            _, _, printed = self.run_query(f'SELECT ({read}) IS NULL FROM t', '{"o":{"u":{"n":1}}}\n', later)
-            self.assertEqual(f'lack the field o.u.f{n} of t' in printed, read != 'o.u.n', read)
+            later = f'{{"o":{{"f{n}":1,"u":{{"f{n}":1}}}}}}'
+            _, rejected = self.read('{"o":{"u":{"n":1}}}', later, query=f'SELECT ({read}) IS NULL FROM t')
+            self.assertEqual(rejected, [] if read == 'o.u.n' else [0], read)
 
     def test_any_depth_can_be_planned(self):
         for opening, closing in (('{"a":', '}'), ('[{"a":', '}]')):
             line = '{"a":' + opening * 40 + '1' + closing * 40 + '}'
             self.assertEqual(self.read(line, line, '{"a":1}'), ([line], [1]))
 
-    def test_a_new_field_is_reported_however_deep_its_value_is(self):
-        with contextlib.redirect_stderr(io.StringIO()) as text:
-            found = self.read('{"u":{"l":[{"n":1}]}}', '{"u":{"l":[{"n":2,"deep":' + '[' * 200 + ']' * 200 + '}]}}')
-        self.assertEqual(found, (['{"u":{"l":[{"n":2}]}}'], []))
-        self.assertIn('the results lack the field u.l.deep of t', text.getvalue())
+    def test_a_new_field_rejects_its_row_however_deep_its_value_is(self):
+        found = self.read('{"u":{"l":[{"n":1}]}}', '{"u":{"l":[{"n":2,"deep":' + '[' * 200 + ']' * 200 + '}]}}')
+        self.assertEqual(found, ([], [0]))
 
 
 if __name__ == '__main__':

@@ -109,6 +109,8 @@ def choose_types(
     node: Query, schemas: Sequence[Schema], later: LaterQueries, virtual: Collection[str] = (), is_final: bool = False
 ) -> Verdict:
     """Leaves the chosen types in `schemas`. The verdict has neither a plan nor an error if it needs unknown columns."""
+    if node.type_problems:
+        return Verdict([], {}, error=SqlError(node.type_problems[0]))
     for schema in schemas:
         if schema.types.plain and not schema.is_csv and node.result_readers:
             schema.output_formats = node.result_readers.formats()
@@ -230,7 +232,6 @@ def _compile(node: Query, schemas: Sequence[Schema], tables: Mapping[str, Table]
 
     plan = compile_in_form(node, compile_plan, like is not None)
     plan.warnings = [located_message(node, message) for message in plan.warnings]
-    plan.warnings += node.type_warnings
     if any(schema.followed for schema in schemas):
         plan.warnings += lost_time_warnings(node, tables, plan)
         check_form(node, plan)

@@ -91,17 +91,10 @@ class ResultReaders:
         wanted = set(self._forms(self._query, columns, plan))
         return next((form for form in (CHANGES, ROWS, _UNKNOWN) if form in wanted), ROWS)
 
-    def see_types(self) -> bool:
-        """Whether any of them could tell a date from its text."""
-        readers = []
-        for output in self._outputs().values():
-            readers += [reader for reader, _ in self._graph.consumers[output]]
-        for reader in readers:
-            if not isinstance(reader, Sink) or reader.function:
-                return True
-            if any(sink.get('format') == 'parquet' or ':' in sink['path'] for sink in self._facts(reader)):
-                return True
-        return False
+    def include_query(self) -> bool:
+        """Whether another query reads an output."""
+        outputs = self._outputs().values()
+        return any(isinstance(reader, Query) for output in outputs for reader, _ in self._graph.consumers[output])
 
     def formats(self) -> list[str]:
         """For each output, TYPED if any of its sinks has typed columns, 'csv' if all write that, and otherwise ''."""

@@ -53,6 +53,7 @@ from .originals import Original, RowError, describing
 from .plain_csv import csv_format, plain_csv
 from .planning import compile_sampled
 from .queue import Queue, QueuedBatch
+from .quoted_nulls import check_quoted_nulls
 from .retried_decimals import note_comma_columns, with_points
 from .rows import Rows, as_columns, is_plain_json, named_lines_of, rows_of, values_of
 from .spaced_fields import note_spaces
@@ -121,6 +122,7 @@ class QueryTables(ViewFeeder):
         if count:
             check_header(self.node.tables[side], csv['names'])
             note_comma_columns(self.state, self.node.tables[side])
+            check_quoted_nulls(self.state, side, self.node.tables[side], data, csv['delimiter'])
         if self.state.binding.schemas[side].form != ROWS:
             return False
         plain = plain_csv(data, csv, form.get('initials'))

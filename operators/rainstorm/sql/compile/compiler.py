@@ -14,7 +14,7 @@ from itertools import chain
 
 from ..._dataclass import dataclass, replace
 from ..._warnings import warning
-from ...formats.data_types import format_type
+from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import UTC
 from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
 from ..duckdb.library import library_version
@@ -33,6 +33,7 @@ from ..script.script import output_name, with_materialized_views
 from ..translate.nullability import Nullability
 from ..translate.trees import Trees
 from ..uses.column_uses import Uses
+from ..uses.objects import compares_whole_maps
 from ..uses.query_index import QueryIndex
 from .bound_query import BoundQuery
 from .builder import Builder
@@ -137,6 +138,9 @@ def _complete(plan: Plan, compiler: _Compiler, watched: Collection[str]) -> None
         if 'cast' in spec.spelling:
             texts = [name for name, kind in table.columns.items() if kind == 'string' and name in spec.columns]
             spec.spelling['cast'] = [name for name in texts if Uses(compiler.index, (name,)).is_cast_to_number]
+        maps = {name: kind for name, kind in spec.columns.items() if 'map<' in kind and name in table.inferred}
+        if compared := [name for name in maps if compares_whole_maps(compiler.index, name, parse_type(maps[name]))]:
+            spec.spelling['sorted_maps'] = compared
     if compiler.translation is not None:
         compiler.translation.complete(plan)
 

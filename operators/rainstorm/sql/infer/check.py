@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from ..._dataclass import replace
-from ..._warnings import note, warn
+from ..._warnings import note
 from ..duckdb.database import Database
 from ..duckdb.errors import DataError, SqlError
 from ..plan import Input
 from ..read.conversion import Path
 from ..read.empty_columns import first_value_conditions
 from ..read.input_formats import Blocks, Format
-from ..read.new_fields import lost_field_problem, new_fields, report_unlisted_fields
+from ..read.new_fields import gained_field_problem, lost_field_problem, new_fields, report_unlisted_fields
 from ..read.watched_values import null_conditions, strict_conditions, watches
 from .choose.choose import choose_for_batch
 from .profile.batch import ALL_PROBES, Probe, profile
@@ -82,7 +82,7 @@ class TypeCheck:
             self.is_stopped = True
             return False
         if unknown_fields in probes and not is_open(table):
-            if table.spec.is_closed or not table.types.is_sampled:
+            if table.spec.is_closed:
                 report_unlisted_fields(database, table.spec, input_format)
             else:
                 self._may_lose_fields = bool(new_fields(database, table.spec, input_format, limit=1))
@@ -99,7 +99,10 @@ class TypeCheck:
     def _reject_lost_fields(self, batch: RawBatch) -> None:
         spec = self.table.spec
         for row, path in rows_with_lost_fields(batch).items():
-            problem = lost_field_problem(spec, path, self.table.alias)
+            if self.table.types.is_sampled:
+                problem = lost_field_problem(spec, path, self.table.alias)
+            else:
+                problem = gained_field_problem(spec, path)
             if spec.changing:  # a rejected change would delete its row, and cannot be retried
                 raise SqlError(problem)
             self.rejected[row] = problem
@@ -107,8 +110,6 @@ class TypeCheck:
     def judge(self, findings: Iterable[Profiles]) -> bool:
         for found in findings:
             choice = choose_for_batch(replace(self.table, profiles=merge(found, self.table.profiles)))
-            for topic, message in choice.warnings.items():
-                warn(topic, message)
             for topic, text in choice.notes.items():
                 note(topic, text)
             self._may_lose_fields |= bool(choice.unread_fields)

@@ -31,14 +31,10 @@ NEW_FIELDS = 'new field'
 
 
 class Alternative(NamedTuple):
-    """A second type for a column, with its doubts.
-
-    `shows` says when the results reveal which type was taken: 'always', 'never', or 'in types' if their types differ.
-    """
+    """A second type for a column, with its doubts."""
 
     kind: str
     doubts: Mapping[str, str]
-    shows: str
 
 
 @dataclass(frozen=True)

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from ..uses.column_uses import TextUses
 
 NUMBER_TYPES = lazy_pattern(r'(list<)*(u?int\d+|float|double|decimal\(([12]?\d|3[0-8]),\d+\))>*')
-TIME_AS_COUNT = Alternative('int64', doubts={}, shows='in types')
+TIME_AS_COUNT = Alternative('int64', doubts={})
 
 
 def money_as_text(inputs: Mapping[str, Table], error: SqlError) -> Iterator[StandIn]:
@@ -55,20 +55,17 @@ def _without_money(table: Table) -> Table:
 
 
 def partition_types(
-    kind: str, values: Sequence[str], uses: TextUses, *, is_declared: bool, sees_types: bool, writes_parquet: bool
+    kind: str, values: Sequence[str], uses: TextUses, *, is_declared: bool, feeds_query: bool, writes_parquet: bool
 ) -> tuple[str, Alternative]:
     """The type and the alternative of a partition whose values are fractions, dates or timestamps."""
     # Dates and times that are all spelled alike compare as their text does.
     spellings = {re.sub(r'\d', '0', text) for text in (*values, *uses.strings)}
     sorts_alike = kind in ('date', 'timestamp') and len(spellings) == 1
-    text_gives_same_values = sorts_alike or (uses.is_only_copied and not uses.strings)
+    text_gives_same_values = sorts_alike or (uses.is_only_copied and not (uses.strings or feeds_query))
     is_stored_as_time = kind != 'double' and writes_parquet
-    # In JSON and CSV results, a date looks just like its text.
-    looks_like_text = kind == 'date' and not sees_types
-    shows = 'never' if uses.misfits or is_declared or looks_like_text else 'in types'
     if uses.misfits or (text_gives_same_values and not (is_declared or is_stored_as_time)):
-        return 'string', Alternative(kind, {}, shows)
-    return kind, Alternative('string', {}, shows)
+        return 'string', Alternative(kind, {})
+    return kind, Alternative('string', {})
 
 
 def decimals_as_doubles(types: TableTypes, guessed: Collection[str]) -> list[Candidate]:

@@ -7,7 +7,6 @@ from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
 from ..._dataclass import dataclass, field
-from ..._warnings import WarningText
 from ...formats.data_types import parse_type
 from ..duckdb.errors import SqlError
 from ..duckdb.types import DataType
@@ -127,7 +126,6 @@ class Choice:
         problem: The error message for such a value.
         learned: What the job must remember if it continues.
         rejected: The problem of each row that is left out.
-        warnings: By topic.
         notes: By topic.
         unread_fields: The new fields that the results will lack.
         refusal: No type gives correct results.
@@ -139,7 +137,6 @@ class Choice:
     problem: str = ''
     learned: dict[str, Profile] = field(default_factory=dict)
     rejected: dict[int, str] = field(default_factory=dict)
-    warnings: dict[str, WarningText] = field(default_factory=dict)
     notes: dict[str, str] = field(default_factory=dict)
     unread_fields: Sequence[Path] = ()
     refusal: SqlError | None = None

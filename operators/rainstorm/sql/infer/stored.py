@@ -107,7 +107,7 @@ def _decode_columns(fields: Mapping[str, Any]) -> dict[str, ColumnType]:
             empty=tuple(empty.get(name, ())),
             orders=orders.get(name, {}),
             has_named_members=name in fields.get('named', ()),
-            alternative=Alternative(*choices[name]) if name in choices else None,
+            alternative=Alternative(*choices[name][:2]) if name in choices else None,
         )
         for name, kind in kinds.items()
     }

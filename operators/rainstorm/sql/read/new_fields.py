@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 
-from ..._warnings import note, warn, wrong_result
+from ..._warnings import note
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.text import commas, json_pointer, literal
@@ -42,16 +42,12 @@ def _with_probe(data_type: DataType) -> DataType:
 
 
 def report_unlisted_fields(database: Database, spec: Input, input_format: Format) -> None:
-    """For a table whose columns a schema has listed. Call this while the batch is in the database's input files."""
+    """For a table whose columns a schema file lists. Call this while the batch is in the database's input files."""
     for path in new_fields(database, spec, input_format, 2 * REPORTED_MAX) if len(_reported) < REPORTED_MAX else ():
         field = f'{".".join(path)} of {spec.name}'
         if len(_reported) < REPORTED_MAX:
             _reported.add(field)
-            if spec.is_closed:
-                note(f'new field {field}', unlisted_field(field))
-            else:
-                added = f'the results lack the field {field}, which its schema has gained; to read it, use --restart'
-                warn(f'new field {field}', wrong_result(added))
+            note(f'new field {field}', unlisted_field(field))
 
 
 def lost_field(value: object, data_type: DataType) -> Path | None:
@@ -74,6 +70,13 @@ def lost_field_problem(spec: Input, path: Path, alias: str) -> str:
     return (
         f'the results would lack the field {".".join(path)}, because the first rows of {spec.name} did not have it; '
         f'declare a type such as {declaration} to read it, or list the columns in the query'
+    )
+
+
+def gained_field_problem(spec: Input, path: Path) -> str:
+    return (
+        f'the results would lack the field {".".join(path)}, which the schema of {spec.name} has gained; '
+        'start over with --restart to read it, or list the columns in the query'
     )
 
 

@@ -29,6 +29,7 @@ from .input_formats import Blocks, Changes, CommittedChanges, Csv, Format, JsonL
 from .long_numbers import written_json
 from .plain_values import SKIPPED, is_bare, is_plain, is_usual, matches_pattern, pattern_of
 from .rejections import NO_DELETED_KEY, NO_KEY, NO_OP, NO_TIME, UNREADABLE, Rejection, rejection
+from .sorted_maps import with_sorted_maps
 from .spellings import as_digits, respelled, with_leading_zero, without_comma
 from .value_checks import ValueChecks, fails_when
 
@@ -189,6 +190,8 @@ class TypedRows:
             if not self._is_strict and self._checks.has_pattern(name):
                 self._add_usual_value(parts, n, text, data_type)
                 value = f'coalesce(usual{n}, {value})'
+            if name in spelling.get('sorted_maps', ()):
+                value = with_sorted_maps(value, data_type)
             parts.values.append(f'{value} AS c{n}')
             parts.problems.append(self._checks.ambiguity(name, written))
             parts.problems.append(self._checks.misfit(name, f'r{n}', f'c{n}'))

@@ -17,12 +17,13 @@ from collections.abc import Sequence
 
 from ..._dataclass import replace
 from ..._patterns import lazy_pattern
-from ..duckdb.syntax import Tree
+from ..duckdb.syntax import Tree, walk
 from ..meaning import Meaning
+from ..uses.operands import is_inequality, ordered_arguments
 from .comparisons import Comparisons
 from .numbers import computed_meaning
 from .trees import defined
-from .values import Value, origins_of
+from .values import SORTS, Value, origins_of
 
 _EXTREMES = frozenset('min max least greatest'.split())
 # These return their first argument, and compare the second.
@@ -37,6 +38,8 @@ _PASSING = {
 _CHOOSING = {'ifnull': (0, 1), 'if': (1, 2), 'lag': (0, 2), 'lead': (0, 2)}
 _COUNTING = frozenset('len array_length cardinality'.split())
 _SEARCHING = frozenset('list_contains array_contains list_has array_has list_position array_position'.split())
+# The order of the values decides only their ties, or the order of their entries.
+_COUNTING_VALUES = ('mode', 'histogram')
 _SORTING = lazy_pattern(r'median|mode|\w*quantile\w*|histogram|min|max|(list|array)_(\w*sort|min|max|grade_up)')
 # These take a number as text.
 _JOINING = frozenset('|| concat concat_ws string_agg'.split())
@@ -159,20 +162,21 @@ class Calls:
 
     def _note_differences(self, name: str, operands: Sequence[Value]) -> None:
         """A function without a rule sees only the text of its operands."""
-        has_lambda = any(operand.tree['class'] == 'LAMBDA' for operand in operands)
+        lambdas = [operand.tree for operand in operands if operand.tree['class'] == 'LAMBDA']
+        has_ordering_lambda = any(is_inequality(node) or ordered_arguments(node) for node in walk(lambdas))
         for operand in operands:
             if operand.meaning is None or operand.meaning.is_number:
                 continue
             # The parameter of a lambda has no meaning, so it would compare an enum's labels as text.
-            if _SORTING.fullmatch(name) or (has_lambda and operand.kind == 'enum'):
-                self.sorts_itself(operand)
+            if _SORTING.fullmatch(name) or (has_ordering_lambda and operand.kind == 'enum'):
+                self.sorts_itself(operand, name)
             if operand.kind == 'other' or _may_miss_matches(name, operand.meaning):
                 self._findings.differs(operand, 'computes with')
 
-    def sorts_itself(self, value: Value) -> None:
+    def sorts_itself(self, value: Value, function: str) -> None:
         """Notes a difference for an operation that sorts the values themselves, and cannot be given a sort key."""
         if value.meaning is not None and (value.meaning.collation or value.kind != 'char'):
-            self._findings.differs(value, 'sorts')
+            self._findings.differs(value, 'counts' if function in _COUNTING_VALUES else SORTS)
 
     def result(self, tree: Tree, operands: Sequence[Value], is_nested: bool = False) -> Value:
         """Gives an expression the meaning that it inherits from its operands, such as the collation of text.
@@ -222,7 +226,7 @@ def _inherited_meaning(operand: Meaning, result_type: str, is_nested: bool) -> M
     affects_order = not operand.is_number and (sorts_differently or may_contain_operand)
     if may_have_text and affects_order:
         is_inexact = operand.is_inexact or (is_nested and operand.kind == 'citext')
-        return replace(operand, kind='text', depth=depth, is_inexact=is_inexact)
+        return replace(operand, kind='other' if operand.kind == 'other' else 'text', depth=depth, is_inexact=is_inexact)
     if has_text and operand.text_collation:
         return Meaning('text', 'text', depth, collation=operand.text_collation)
     return None

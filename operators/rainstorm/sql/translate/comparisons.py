@@ -8,7 +8,7 @@ DuckDB holds several of PostgreSQL's types as plain text. The *meaning* of a `Va
     char      ignores the trailing spaces of a constant; the source has removed its own
     numeric   see `numbers.py`
 
-Whatever else depends on a type or a collation is noted as a difference, for which the user gets a warning.
+Whatever else depends on a type or a collation is noted in the `Findings`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from ..duckdb.text import commas, literal
 from ..meaning import Meaning
 from .numbers import Numbers
 from .trees import Trees, literal_of
-from .values import Findings, Value, meanings_of, origins_of, trees_of
+from .values import COMPARES, SORTS, Findings, Value, meanings_of, origins_of, trees_of
 
 
 class Comparisons:
@@ -56,19 +56,19 @@ class Comparisons:
             self.findings.limited |= value.origins
             return self._each(value, f'"system".main.list_position({_labels(meaning)}, {{}})')
         if meaning.collation or meaning.kind in ('text', 'json', 'other'):
-            self.findings.differs(value, 'sorts')
+            self.findings.differs(value, SORTS)
         return self.equality_key(value)
 
     def equality_key(self, value: Value) -> Tree:
         """An expression that is equal in DuckDB where the values are equal in PostgreSQL."""
         if value.meaning is not None and value.meaning.is_inexact:
-            self.findings.differs(value, 'compares')
+            self.findings.differs(value, COMPARES)
         return self._each(value, 'lower({})') if value.kind == 'citext' else value.tree
 
     def require_exact(self, value: Value) -> None:
         """For an operation that cannot be given a key: notes a difference if equal values may differ as text."""
         if value.meaning is not None and (value.meaning.is_inexact or value.kind == 'citext'):
-            self.findings.differs(value, 'compares')
+            self.findings.differs(value, COMPARES)
 
     def compared(self, values: Sequence[Value], is_order: bool) -> list[Tree]:
         """The keys for the operands of a comparison. `is_order` is set for < and the like, and not for =."""
@@ -76,7 +76,7 @@ class Comparisons:
             return self.numbers.compared(values, is_order)
         for value in values:
             if _may_compare_differently(value, values):
-                self.findings.differs(value, 'compares')
+                self.findings.differs(value, COMPARES)
         united = self.united(values)
         if is_order:
             if united[0].kind == 'enum':
@@ -84,7 +84,7 @@ class Comparisons:
             return [self.order_key(value) for value in united]
         has_citext_list = any(value.kind == 'citext' and value.depth for value in values)
         if united[0].kind == 'text' and has_citext_list:
-            self.findings.differs(united[0], 'compares')
+            self.findings.differs(united[0], COMPARES)
         return [self.equality_key(value) for value in united]
 
     def united(self, values: Sequence[Value]) -> list[Value]:
@@ -153,7 +153,7 @@ def _mixed(meanings: Sequence[Meaning]) -> Meaning | None:
     """The common meaning of different types.
 
     Beside text, PostgreSQL converts `citext` and `char` to text. An enum would keep its order there, which it loses
-    here.
+    here. A row that contains an enum keeps the labels.
     """
     for meaning in meanings:
         if meaning.kind in ('json', 'other'):
@@ -162,7 +162,7 @@ def _mixed(meanings: Sequence[Meaning]) -> Meaning | None:
     become_text = all(meaning.kind in ('citext', 'char') and not meaning.depth for meaning in meanings)
     if become_text and not combined.collation:
         return None
-    return replace(combined, kind='text', labels=())
+    return replace(combined, kind='text', labels=combined.labels if combined.kind == 'text' else ())
 
 
 def _check_labels(values: Sequence[Value]) -> None:

@@ -17,7 +17,7 @@ from .calls import Calls
 from .comparisons import Comparisons
 from .scopes import Column, Scope
 from .trees import Untranslatable, defined, identity, reads_columns, reference
-from .values import Value, meanings_of, trees_of
+from .values import COMPARES, Value, meanings_of, trees_of
 
 # A translated query, and its columns.
 Result = tuple[Tree, list[Column]]
@@ -155,19 +155,19 @@ class Expressions:
             call['arg_orders'] = self._orders(node['arg_orders'], scope, is_by_value=False)
         else:
             is_by_value = node['distinct'] or function_name(node) in _ORDERED_SETS
-            orders = self._orders(node['order_bys']['orders'], scope, is_by_value)
+            orders = self._orders(node['order_bys']['orders'], scope, is_by_value, function_name(node))
             call['order_bys'] = {**node['order_bys'], 'orders': orders}
             if node['distinct'] and orders:  # With DISTINCT, DuckDB requires the sort keys to equal the arguments.
                 values = [self._numbers.number(value) for value in values]
         return self._calls.call(call, values)
 
-    def _orders(self, orders: Sequence[Tree], scope: Scope, is_by_value: bool) -> list[Tree]:
+    def _orders(self, orders: Sequence[Tree], scope: Scope, is_by_value: bool, function: str = '') -> list[Tree]:
         """Translates an ORDER BY in a call. With `is_by_value`, no key can stand in for a value."""
         translated = []
         for order in orders:
             value = self.value(order['expression'], scope)
             if is_by_value and value.meaning is not None and not value.meaning.is_number:
-                self._calls.sorts_itself(value)
+                self._calls.sorts_itself(value, function)
             key = self._numbers.number(value).tree if is_by_value else self._comparisons.order_key(value)
             translated.append({**order, 'expression': key})
         return translated
@@ -200,7 +200,7 @@ class Expressions:
         right = first.of(defined(reference('item'), self._trees.define(first.tree)))
         if left.kind in ('citext', 'char') and first.meaning is None:
             if not reads_columns(node['subquery']['node']):  # as in = ANY (['a', 'b'])
-                self._comparisons.findings.differs(left, 'compares')
+                self._comparisons.findings.differs(left, COMPARES)
         is_order = 'THAN' in node['comparison_type']
         left_key, right_key = self._comparisons.compared([left, right], is_order)
         query = tree['subquery']['node']

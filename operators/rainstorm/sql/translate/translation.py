@@ -2,10 +2,10 @@
 
 DuckDB holds an enum, a `citext` or an unlimited `numeric` as text. The *meaning* of a column says what it really is
 (`../meaning.py`). `translate` traces such columns through the query and rewrites their uses, so that `ORDER BY status`
-sorts by the position of the label, for example. If they cannot be traced, it only casts each `numeric` at its table.
+sorts by the position of the label, for example. If they cannot be traced, `untraced.py` takes over.
 
-After compilation, `Translation.complete` tells the plan which input values to check and how to write its results, and
-adds a warning wherever a result may still differ from PostgreSQL's.
+After compilation, `Translation.complete` tells the plan which input values to check and how to write its results. It
+refuses a query that would ignore the order or the equality of a type, and warns where DuckDB's dialect differs.
 """
 
 from __future__ import annotations
@@ -13,23 +13,23 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ..._dataclass import dataclass, replace
-from ..._warnings import WarningText, wrong_result
+from ..._warnings import WarningText, warning
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
-from ..duckdb.errors import DuckError, UnreadablePlan
-from ..duckdb.syntax import Syntax, Tree, replaced, walk
-from ..duckdb.text import commas, distinct_names, identifier
+from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
+from ..duckdb.syntax import Syntax, Tree
+from ..duckdb.text import distinct_names
 from ..duckdb.types import DECIMAL_DIGITS_MAX, DEFAULT_SCALE, to_duck
 from ..meaning import SCALE_MAX, Meaning
 from ..plan import Input, Plan, Table
 from ..read.type_names import sql_type
 from .array_uses import with_array_uses
 from .comparisons import Comparisons
-from .expressions import selecting
 from .numbers import decimal_of
 from .queries import Queries
 from .scopes import Column, Scope
 from .trees import Trees, Untranslatable, defined, reference, unmarked
+from .untraced import converted_at_once
 from .values import Findings, Value
 
 # The digits of PostgreSQL's largest amount of money.
@@ -69,15 +69,16 @@ class Translation:
     view_inputs: Sequence[str] = ()
 
     def complete(self, plan: Plan) -> None:
+        """Raises SqlError if the query would misread a column."""
         for table in plan.inputs:
             for name, meaning in self.tables[table.name].meanings.items():
                 if name in table.columns:
                     self._add_input_meaning(table, name, meaning)
-                    plan.warnings += self._warnings(table.name, name)
+                    plan.warnings += self._checked(table.name, name)
         for view in self.views:
             if view in self.tables:
                 for name in self.tables[view].meanings:
-                    plan.warnings += self._warnings(view, name)
+                    plan.warnings += self._checked(view, name)
         self._add_result_meanings(plan)
 
     def _add_input_meaning(self, table: Input, name: str, meaning: Meaning) -> None:
@@ -104,23 +105,20 @@ class Translation:
             if written.kind == 'numeric':  # a sink widens its column for a value with more digits
                 plan.columns[name] = _in_lists(f'decimal({DECIMAL_DIGITS_MAX},{written.size})', written.depth)
 
-    def _warnings(self, table: str, name: str) -> list[WarningText]:
-        if (table, name) in self.findings.rounded:
-            problem = (
-                f'{name} of {table} is a DECIMAL with up to {SCALE_MAX} places, because the query uses a form such as '
-                'PIVOT or COLUMNS(), and DuckDB may give it fewer where it meets a wider number. To choose the places, '
-                'declare the column as a DECIMAL.'
+    def _checked(self, table: str, name: str) -> list[WarningText]:
+        """The warnings about the uses of a column. Raises SqlError."""
+        if (table, name) in self.findings.misreadings:
+            operation, cause = self.findings.misreadings[table, name]
+            raise SqlError(
+                f'{name} of {table} has {cause}, which the query ignores where it {operation} the values as plain '
+                f"text. To accept that, declare the column as {sql_type(self.tables[table].columns[name])}. For "
+                "PostgreSQL's result, create the query as a view in the database, and read that view."
             )
-            return [wrong_result(problem)]
         if (table, name) not in self.findings.differences:
             return []
         operation, cause = self.findings.differences[table, name]
         kind = sql_type(self.tables[table].columns[name])
-        problem = (
-            f'{name} of {table} has {cause}, and the query {operation} it as plain text, so the result may differ '
-            f"from PostgreSQL's. To accept that, declare the column as {kind}."
-        )
-        return [wrong_result(problem)]
+        return [warning('OTHER_TEXT_RULES', column=name, table=table, cause=cause, operation=operation, type=kind)]
 
     def _written(self, meaning: Meaning, stored: str, position: int) -> Meaning | None:
         """The meaning with which a result column of the type `stored` is written, if it needs one.
@@ -164,7 +162,7 @@ def translate(
         return Translation(tree, query, tables, findings, meanings, types)
     except (Untranslatable, DuckError, UnreadablePlan):
         findings = Findings()  # those of the abandoned attempt do not apply
-        tree = _converted_at_once(trees, query, inputs, findings)
+        tree = converted_at_once(database, trees, query, columns, findings)
         return Translation(tree, query, tables, findings, None, types)
 
 
@@ -177,46 +175,3 @@ def _columns(trees: Trees, name: str, table: Table) -> list[Column]:
         value = Value(tree) if is_plain else Value(tree, meaning, frozenset([(name, column)]))
         columns.append(Column('', spelled, value))
     return columns
-
-
-def _unrounded(column: str, meaning: Meaning) -> str:
-    """The text of a 'numeric'. It fails if its cast would round it, because the query may only be copying it."""
-    scale = parse_type(meaning.arithmetic)[2]
-    problem = f"'a numeric has more than {scale} decimal places; declare its column as a DECIMAL or a DOUBLE: '"
-    has_more_places = f"regexp_matches({column}::VARCHAR, '\\.\\d{{{scale}}}0*[1-9]')"
-    return f'(CASE WHEN {has_more_places} THEN error({problem} || {column}::VARCHAR) ELSE {column} END)'
-
-
-def _converted_at_once(trees: Trees, query: Tree, inputs: Inputs, findings: Findings) -> Tree:
-    """The fallback: casts each 'numeric' where its table is read, and warns about other columns with a meaning."""
-    sources = {}
-    named: set[str] = set()
-    reads_all = False
-    for node in walk(query):
-        named.update(name.lower() for name in node.get('column_names', ()))
-        reads_all |= node.get('class') in ('STAR', 'POSITIONAL_REFERENCE')
-    for alias, (name, table) in inputs.items():
-        casts = []
-        for column in _columns(trees, name, table):
-            meaning = column.value.meaning
-            if meaning is None:
-                continue
-            if meaning.kind == 'numeric':
-                findings.limited |= column.value.origins
-                findings.rounded |= column.value.origins
-                spelled = identifier(column.name)
-                kind = sql_type(meaning.arithmetic) + '[]' * meaning.depth
-                casts.append(f'{_unrounded(spelled, meaning)}::{kind} AS {spelled}')
-            elif not meaning.is_number and (reads_all or column.name.lower() in named):
-                findings.differs(column.value, 'may compare')
-        if casts:
-            sources[alias] = trees.query(f'SELECT * REPLACE ({commas(casts)}) FROM {alias}')
-
-    def converted(node: Tree) -> Tree | None:
-        if node.get('type') != 'BASE_TABLE' or node['table_name'] not in sources:
-            return None
-        table = selecting(trees.query('SELECT 1 FROM (SELECT 1)'), [], sources[node['table_name']])['from_table']
-        return {**table, **{name: node[name] for name in ('alias', 'sample', 'column_name_alias') if name in node}}
-
-    result: Tree = replaced(query, converted)
-    return result

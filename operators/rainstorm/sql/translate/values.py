@@ -11,6 +11,9 @@ from .trees import literal_of
 
 # A table and one of its columns.
 Origin = tuple[str, str]
+SORTS = 'sorts'
+COMPARES = 'compares'
+_SORTING_AS_TEXT = ('bit', 'varbit', 'macaddr', 'macaddr8')
 
 
 @dataclass(frozen=True)
@@ -67,19 +70,29 @@ class Findings:
     Attributes:
         is_rewritten: Whether it needs its translation.
         limited: The columns whose values must fit the type of their arithmetic, or the labels of their enum.
-        differences: For each column, the first operation that may differ from PostgreSQL's, and the cause.
-        rounded: The columns that are cast before any use, so that even a copy may be rounded.
+        differences: For each column, the first operation that has DuckDB's meaning instead of PostgreSQL's, and the
+            cause. Text sorts by its bytes, for example.
+        misreadings: Likewise, one that ignores what the type is for, such as the order of an enum.
     """
 
     is_rewritten: bool = False
     limited: set[Origin] = field(default_factory=set)
     differences: dict[Origin, tuple[str, str]] = field(default_factory=dict)
-    rounded: set[Origin] = field(default_factory=set)
+    misreadings: dict[Origin, tuple[str, str]] = field(default_factory=dict)
 
     def differs(self, value: Value, operation: str) -> None:
         meaning = value.meaning
         assert meaning is not None
-        is_collated = meaning.collation and (operation == 'sorts' or meaning.kind != 'citext')
+        is_collated = meaning.collation and (operation == SORTS or meaning.kind != 'citext')
         cause = f'the collation {meaning.collation}' if is_collated else f'the type {meaning.type}'
+        found = self.misreadings if _is_misread(meaning, operation) else self.differences
         for origin in sorted(value.origins):
-            self.differences.setdefault(origin, (operation, cause))
+            found.setdefault(origin, (operation, cause))
+
+
+def _is_misread(meaning: Meaning, operation: str) -> bool:
+    if operation == SORTS:
+        return bool(meaning.labels) or (meaning.kind == 'other' and meaning.type not in _SORTING_AS_TEXT)
+    is_text = bool(meaning.collation) or meaning.type == 'citext'
+    ignores_spelling = meaning.kind == 'citext' or (meaning.is_inexact and is_text)
+    return operation == COMPARES and ignores_spelling

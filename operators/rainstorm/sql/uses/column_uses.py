@@ -1,8 +1,8 @@
 """What a query needs from a column or member, so that inference can choose among the types that hold its values.
 
 Only the syntax is read, because the types are not known yet. A name may therefore mean something else, which gives
-two answers. What a query *may* do is enough for a warning, or to keep a type. Only what it *certainly* does can
-refuse it. `FROM t UNION ALL FROM u` may use `v` as text, and `WHERE t.v LIKE 'a%'` certainly does.
+two answers. What a query *may* do is enough to keep a type, or to doubt a value. Only what it *certainly* does can
+rule out a type. `FROM t UNION ALL FROM u` may use `v` as text, and `WHERE t.v LIKE 'a%'` certainly does.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from ..script.limits import deep_recursion
 from .copies import TEXT_TYPES, only_copies, strings_beside
 from .named_flow import NamedFlow
 from .node_uses import Use, nodes_by_use
-from .objects import shows_whole_maps
+from .objects import converts_whole_maps, shows_whole_maps
 from .operands import cast_types, numeric_operands, united_columns
 from .orders import OrderUses, is_grouped, order_uses, star_sort_positions
 from .query_index import ANY_NAME, QueryIndex, index_of
@@ -135,6 +135,12 @@ class Uses:
         return bool(self.may & {Use.AS_TEXT, Use.SHOWN, Use.TOLERANT})
 
     @property
+    def may_misread_quotes(self) -> bool:
+        """Whether the quotes around a JSON string may change more than how the results spell it."""
+        is_sorted = Use.SHOWN in self.may and self.order.is_ordered
+        return self.trips_over_quotes or ((Use.AS_TEXT in self.may or is_sorted) and not self.expects_json)
+
+    @property
     def relies_on_spelling(self) -> bool:
         """Whether JSON in place of text may change more than the order of the results."""
         return bool(self.may & {Use.AS_TEXT, Use.TOLERANT, Use.VALIDATED})
@@ -169,6 +175,11 @@ class Uses:
     @cached_property
     def reads_only_members(self) -> bool:
         return not shows_whole_maps(self.query, self.path[0], self.column_type)
+
+    @cached_property
+    @deep_recursion()
+    def converts_whole_maps(self) -> bool:
+        return converts_whole_maps(self.query, self.path[0], self.column_type)
 
     @deep_recursion()
     def is_only_copied(self, known: Collection[str]) -> bool:

@@ -60,6 +60,25 @@ def shows_whole_maps(query: QueryIndex, column: str, column_type: DataType) -> b
     return False
 
 
+def converts_whole_maps(query: QueryIndex, column: str, column_type: DataType) -> bool:
+    """Whether a cast or a function gets the maps in a column, as in `tags::VARCHAR LIKE '%urgent%'`."""
+    return any(map(_converts, _map_readers(query, column, column_type)))
+
+
+def compares_whole_maps(query: QueryIndex, column: str, column_type: DataType) -> bool:
+    """Whether the query may group, sort or compare the maps in a column."""
+    return not all(map(_converts, _map_readers(query, column, column_type)))
+
+
+def _map_readers(query: QueryIndex, column: str, column_type: DataType) -> list[Tree]:
+    readers = ValueFlow(query, _map_holders(column, column_type)).readers()
+    return [reader for reader in readers if not _reads_only_a_part(reader)]
+
+
+def _converts(reader: Tree) -> bool:
+    return reader.get('class') in ('CAST', 'FUNCTION') and not reader.get('distinct')
+
+
 def _map_holders(name: str, kind: DataType) -> list[str]:
     """The names, in lower case, of the column and of its fields that are maps or hold maps."""
     if kind[0] == 'list':

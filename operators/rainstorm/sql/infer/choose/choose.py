@@ -17,7 +17,6 @@ from ..profiles import merge
 from ..question import Picks, Question, Verdict
 from ..running import Choice, RunningTable
 from .accepts import Accepts
-from .alternatives import alternative_warnings
 from .candidates import RULES, Fallbacks
 from .columns import with_stored_sample, without_sample
 from .misreadings import TextOrderError
@@ -45,7 +44,6 @@ def choose(question: Question, virtual_columns: Collection[str] = ()) -> Verdict
             picks = _with_accepted(judge, picks, rule.preferred(question, judge(picks), is_accepted))
     verdict = judge(picks)
     plan = verdict.accepted_plan()
-    plan.warnings += alternative_warnings(question, verdict, lambda more: accepts(picks + more))
     plan.notes += quote_notes(question, verdict) + rejection_notes(question, picks)
     return verdict._replace(types=list(map(without_sample, verdict.types)))
 
@@ -61,7 +59,6 @@ def choose_for_batch(table: RunningTable) -> Choice:
             choice.cause = choice.cause or kind
             choice.learned = merge(earlier.learned, choice.learned)
             choice.rejected |= earlier.rejected
-            choice.warnings |= earlier.warnings
             choice.notes |= earlier.notes
             if choice.changes or choice.refusal:
                 return choice

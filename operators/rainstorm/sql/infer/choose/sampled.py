@@ -59,14 +59,15 @@ def _struct_or_map(name: str, column: ColumnType, sample: Sample, sql: str) -> C
     if structs[name] == column.kind:
         return column
     query = index_of(sql)
-    reads_by_name = bool(sql) and Uses(query, (name,), parse_type(column.kind)).reads_only_members
-    shows = 'never' if reads_by_name else 'always'
-    as_map = Alternative(column.kind, column.doubts, shows)
-    as_struct = Alternative(structs[name], by_column(doubts).get(name, {}), shows)
+    uses = Uses(query, (name,), parse_type(column.kind))
+    reads_by_name = bool(sql) and uses.reads_only_members
+    as_map = Alternative(column.kind, column.doubts)
+    as_struct = Alternative(structs[name], by_column(doubts).get(name, {}))
     # In a struct, a string would be text, which JSON's functions fail to parse.
     parses_values = column.kind == 'map<string,json>' and query.inspects_json
     # A struct would drop the keys that the sample lacks, and give each object the keys of the others.
-    is_struct_safe = has_known_keys([row.get(name) for row in sample.rows], sample.is_whole) and not query.lists_keys
+    sees_keys = query.lists_keys or uses.converts_whole_maps
+    is_struct_safe = has_known_keys([row.get(name) for row in sample.rows], sample.is_whole) and not sees_keys
     if parses_values or not (reads_by_name or is_struct_safe):
         return replace(column, alternative=as_struct)
     return replace(column, kind=as_struct.kind, doubts=as_struct.doubts, alternative=as_map)

@@ -5,7 +5,7 @@ but makes a string of the object.
 
 1. The path is text if the query computes with it as text, and otherwise JSON.
 2. JSON's functions parse text, but find no members in a JSON string. So strings that hold JSON stay text.
-3. A query that needs JSON, but would trip over the quotes of a string, is refused.
+3. A query that would misread a string in JSON is refused. A followed one rejects an occasional row with one.
 
 A path that the sample has made text also stays text in two more cases:
 
@@ -18,7 +18,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from itertools import compress
 
-from ...._warnings import wrong_result
 from ....formats.data_types import format_type, parse_type
 from ...duckdb.errors import SqlError
 from ...duckdb.text import default_alias
@@ -121,24 +120,27 @@ def _as_text(table: RunningTable, column_type: DataType, path: Path) -> DataType
 
 def text_for_json(table: RunningTable) -> Choice:
     choice = Choice()
-    for key, _ in having(table.profiles, SCALAR):
+    for key, profile in having(table.profiles, SCALAR):
         path = path_of(key)
         name = '.'.join(path)
         known = _chosen_type(choice, table, path[0])
+        uses = table.uses.of(known, path)
         if as_text := _as_text(table, known, path):
             _change(choice, path, as_text)
             continue
-        uses = table.uses.of(known, path)
-        if uses.may_need_text:
+        if uses.may_misread_quotes:
             problem = f'the column {name} is JSON, so its strings keep their quotes, and its numbers sort as text'
             remedy = f"remove the quotes with {name}->>'$', or declare the column as JSON to keep them"
-        else:
+        elif uses.as_json:
             problem = f'the column {name} is JSON, so the query finds no members in its strings that hold JSON'
-            remedy = 'declare the column as VARCHAR to parse them, or as JSON to confirm that'
-        if uses.trips_over_quotes:  # (3)
+            remedy = 'declare the column as VARCHAR to parse them, or as JSON to leave them strings'
+        else:  # the query only shows the values
+            _tolerate(choice, table, path)
+            continue
+        can_reject = table.rejects_unusable and not table.spec.changing
+        if uses.trips_over_quotes or table.types.has_strings(path) or not can_reject:  # (3)
             return Choice(refusal=SqlError(f'{table.spec.name}: {problem}; {remedy}'))
-        topic = _tolerate(choice, table, path)
-        choice.warnings[topic] = wrong_result(f'{table.spec.name}: {problem}; {remedy}')
+        choice.rejected.update({value.row: f'{problem}; {remedy}' for value in profile.values_of(SCALAR)})
     return choice
 
 

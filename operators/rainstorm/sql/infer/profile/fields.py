@@ -8,7 +8,7 @@ from ....formats.data_types import parse_type
 from ...duckdb.text import literal
 from ...read.conversion import Path, converted, is_nested, naming
 from ...read.empty_columns import MARKERS, first_value_conditions, has_value, null_paths
-from ...read.input_formats import Changes, Csv, JsonLines
+from ...read.input_formats import Changes, CopyText, Csv, JsonLines
 from ...read.json_lines import parse_line
 from ...read.members import column_of_path
 from ...read.new_fields import lost_field, new_fields
@@ -50,8 +50,8 @@ def unknown_fields(batch: RawBatch) -> Profiles:
 def rows_with_lost_fields(batch: RawBatch) -> dict[int, Path]:
     """The rows that have a value in a field which the results should show, but for which the table has no place."""
     known = {name: parse_type(kind) for name, kind in batch.spec.known_fields.items()}
-    if isinstance(batch.format, Csv):
-        names = [name for name in (*batch.format.columns, *dict(batch.format.constants)) if name not in known]
+    if isinstance(batch.format, (Csv, CopyText)):
+        names = [name for (name,) in new_fields(batch.database, batch.spec, batch.format, FIELDS_MAX)]
         return {row: (name,) for name in reversed(names) for row, _ in batch.texts(name, 'true')}
     found = {}
     for row, line in enumerate(batch.lines()):

@@ -57,7 +57,7 @@ def mixed_conditions(table: RunningTable, input_format: Format) -> dict[Path, st
                 conditions[path] = any_member(f'c{position}', column_type, path[1:], test)
         for path in paths_to(column_type, 'json', (name,)):
             uses = table.uses.of(column_type, path)
-            if uses.may_need_text or uses.as_json:
+            if uses.only_as_text or uses.may_misread_quotes or (uses.as_json and not uses.expects_json):
                 conditions[path] = any_member(f'c{position}', column_type, path[1:], partial(_is_misread, uses))
     return {path: condition for path, condition in conditions.items() if not table.has(key_of(path), TOLERATED)}
 
@@ -77,11 +77,17 @@ def other_shapes(batch: RawBatch) -> Profiles:
     if not batch.staged.is_lenient:
         return {}
     table = batch.table
-    suspects = batch.met(mixed_conditions(table, batch.format))
+    conditions = mixed_conditions(table, batch.format)
+    suspects = batch.met(conditions)
     texts = [path for path in suspects if type_at_path(table.type_of(path[0]), path[1:]) == ('string',)]
+    scalars = {}
+    for path in suspects:
+        if path not in texts:
+            rows = batch.database.rows(f'SELECT rowid FROM staged WHERE {conditions[path]}')
+            scalars[key_of(path)] = seen(SCALAR, (Value(SCALAR, row) for (row,) in rows))
     return merge(
         _objects_at(batch, texts),
-        marked((key_of(path) for path in suspects if path not in texts), SCALAR),
+        scalars,
         marked((key_of(path) for path in texts if _is_searchable(table.type_of(path[0]), path)), DOCUMENT),
     )
 
@@ -144,7 +150,7 @@ def _is_misread(uses: Uses, value: str) -> str:
     """A condition for a JSON value that the query would read differently as text."""
     if uses.only_as_text:
         return f'NOT {_is_nested(value)}'
-    if uses.may_need_text:
+    if uses.may_misread_quotes:
         return f"""prefix({value}, '"')"""
     return f"""CASE WHEN prefix({value}, '"{{') OR prefix({value}, '"[') THEN json_valid({value}->>'$') END"""
 

@@ -4,8 +4,8 @@ Inference has two passes. `json_types.py` finds the structure. Then every column
 loaded into the table `sample`, where DuckDB tests whether all its values spell a date or a time. For CSV it also tries
 numbers and booleans. That table has the number `n` of the column, the value `c`, and its `place` in the column.
 
-Inference also reports *doubts*: the text columns that may have been meant as something else, so that the user can be
-warned if the query sorts them. A doubt is an example such as '$1,200.50', or '' if the column has had no value.
+Inference also reports *doubts*: the text columns that may have been meant as something else, so that a query is
+refused if it sorts them. A doubt is an example such as '$1,200.50', or '' if the column has had no value.
 """
 
 from __future__ import annotations
@@ -44,6 +44,8 @@ _NUMERIC_DATE = r'\d{1,4}[/.-]\d\d?[/.-]\d{1,4}([T ].*)?'  # 13/01/2026
 _DAY_FIRST_DATE = r'\d\d?\.?[ -]\pL{3,9}\.?[ -]\d{2,4}.*'  # 1 Mar 2026
 _MONTH_FIRST_DATE = r'\pL{3,9}\.? \d\d?,? \d{4}.*'  # March 1, 2026
 _LOOKS_ORDERED = '|'.join((_AMOUNT, _NUMERIC_DATE, _DAY_FIRST_DATE, _MONTH_FIRST_DATE))
+_PLAIN_NUMBER = r'-?(0|[1-9]\d*)(\.\d+)?'
+_MARK = '[[:punct:] –—…†‡]+'  # ** for a figure that is withheld
 
 
 def infer_column(
@@ -210,10 +212,24 @@ def _doubts(database: Database, columns: Sequence[int]) -> dict[int, str | None]
     is_readable = 'coalesce(TRY_CAST(c AS DOUBLE)::VARCHAR, TRY_CAST(c AS DATE)::VARCHAR) IS NOT NULL'
     # The best example is the first value that no cast reads.
     example = f'left(arg_min(c, ({is_readable}, place)), 40)'
-    case = f'CASE WHEN avg({looks_ordered}::INTEGER) >= {MOSTLY} AND NOT ({is_code}) THEN {example} END'
+    mostly_looks_ordered = f'avg({looks_ordered}::INTEGER) >= {MOSTLY} AND NOT ({is_code})'
+    case = f'CASE WHEN ({mostly_looks_ordered}) OR ({_numbers_beside_placeholders()}) THEN {example} END'
     for n, found in database.rows(f'SELECT n, {case} {values} GROUP BY n'):
         doubts[n] = None if found is None else found.decode()
     return doubts
+
+
+def _numbers_beside_placeholders() -> str:
+    """An aggregate condition that the values `c` are numbers, apart from marks and one word, in any proportion.
+
+    Names and codes have several words. Whole numbers of one length sort well as text.
+    """
+    is_number = f'regexp_full_match(c, {literal(_PLAIN_NUMBER)})'
+    words = f'FILTER (NOT {is_number} AND NOT regexp_full_match(c, {literal(_MARK)}))'
+    numbers = f'FILTER ({is_number})'
+    differ_in_length = f'min(length(c)) {numbers} < max(length(c)) {numbers}'
+    has_sign_or_point = f"bool_or(contains(c, '.') OR prefix(c, '-')) {numbers}"
+    return f'min(c) {words} IS NOT DISTINCT FROM max(c) {words} AND ({differ_in_length} OR {has_sign_or_point})'
 
 
 def _ambiguous(database: Database, columns: Sequence[int]) -> dict[int, str]:
