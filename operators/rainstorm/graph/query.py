@@ -67,6 +67,7 @@ class TableInput:
         self.spelling: Spelling = {}
         self.declares_quote = False
         self.optional: tuple[str, ...] = ()  # the columns that a file may lack; '*' stands for all
+        self.unchecked_files: Sequence[str] = ()  # without the engine, its JSON files until their keys are compared
         self.allows_quoted_nulls: bool | None = None  # as in csv(); None if the query does not say
         self.is_looked_up = False  # the query reads it within lookup()
         self.expects_parquet = False  # it is read with read_parquet()

@@ -18,6 +18,7 @@ from .._report import Report, name_of_stdin, say, silent_steps
 from .._system import is_process_path
 from .._warnings import note
 from ..graph.planner import plan
+from ..graph.query import Query
 from ..graph.short_input import is_short
 from ..runtime.builder import Builder
 from ..runtime.context import Context, Input, RetryUnsafeError, UnsupportedError
@@ -294,6 +295,7 @@ def process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer 
     graph.use_clocks(lambda query, side: sum(source is query.tables[side].origin for source, _ in paths) > 1)
     inputs = [Input(name_of_stdin() if path == STDIN else path, source) for source, path in paths]
     sizes = [_size(path) for _, path in paths]
+    _list_json_files(graph, [one for one, size in zip(paths, sizes) if size is not None])
     context = Context(
         graph,
         inputs,
@@ -321,6 +323,15 @@ def process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer 
             'or True or False if it is a filter'
         )
     return sum(report.causes.values())
+
+
+def _list_json_files(graph: Graph, files: Sequence[tuple[Source, str]]) -> None:
+    """Gives each table of a query the JSON files that it reads, so that it can compare their keys."""
+    stored = [(source, path) for source, path in files if path != STDIN and not isinstance(path, HeldRecords)]
+    json_files = [(source, path) for source, path in stored if source.form.kind == 'jsonl' and not source.function]
+    for query in graph.nodes:
+        for table in query.tables if isinstance(query, Query) else ():
+            table.unchecked_files = [path for source, path in json_files if source is table.origin]
 
 
 def _reader(graph: Graph, source: Source, path: str, name: str, inputs: int) -> Reader:

@@ -309,10 +309,10 @@ class Pairs(unittest.TestCase):
 
 
 class Folders(unittest.TestCase):
-    def read(self, query, *texts):
+    def read(self, query, *texts, extension='csv'):
         with tempfile.TemporaryDirectory() as folder:
             for number, text in enumerate(texts):
-                Path(folder, f'{number}.csv').write_text(text)
+                Path(folder, f'{number}.{extension}').write_text(text)
             return [tuple(row.values()) for row in rainstorm.sql(query.replace('FOLDER', f"'{folder}'")).collect()]
 
     def test_a_column_may_appear_and_one_that_is_not_read_may_disappear(self):
@@ -325,6 +325,21 @@ class Folders(unittest.TestCase):
                 self.read('SELECT id, n FROM FOLDER', *texts)
             for source in ("source(FOLDER, optional := ['n'])", 'read_csv(FOLDER, union_by_name = true)'):
                 self.assertEqual(self.read(f'SELECT id, n FROM {source} ORDER BY 1', *texts), [(1, 5), (2, None)])
+
+    def total(self, later, source='FOLDER', value='n'):
+        texts = json_lines([{'n': 5}, {'n': 6}]), json_lines(later)
+        return self.read(f'SELECT sum({value}) FROM {source}', *texts, extension='jsonl')
+
+    def test_a_renamed_json_key_is_refused_unless_it_is_read_too_or_optional(self):
+        later = [{'m': 7}, {'m': 8}]
+        with self.assertRaisesRegex(UnsupportedError, r'1\.jsonl has the key m where other files of its source have n'):
+            self.total(later)
+        self.assertEqual(self.total(later, value='coalesce(n, m)'), [(26,)])
+        self.assertEqual(self.total(later, "source(FOLDER, optional := ['n'])"), [(11,)])
+
+    def test_a_sparse_json_key_is_null(self):
+        for later in ([{'m': 7}, {'m': 8}, {'id': 1}], [{'url': '/a'}, {'url': '/b'}], [{'m': 7}]):
+            self.assertEqual(self.total(later), [(11,)])
 
 
 class Rows(unittest.TestCase):

@@ -313,7 +313,13 @@ class QueryTables(ViewFeeder):
         binding = self.state.binding
         table = self.node.tables[side]
         check_decimals(self.node, binding, side)
-        check_file_columns(table, binding.plan.used.get(table.name, ()) if binding.plan else ())
+        read = binding.plan.used.get(table.name, ()) if binding.plan else ()
+        check_file_columns(table, read)
+        if binding.plan and len(table.unchecked_files) > 1 and isinstance(table.origin, Source):
+            from .renamed_keys import check_renamed_keys
+
+            files, table.unchecked_files = table.unchecked_files, ()
+            check_renamed_keys(table.origin.form, files, read, table.optional)
 
     def _records_of(self, side: int, chunk: Chunk) -> Sequence[Any]:
         """The records as the table reads them. While its columns are unknown, they also decide whether it is CSV."""
