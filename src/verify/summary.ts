@@ -21,12 +21,17 @@ export function summaryOf(verdict: Omit<Verdict, 'proved' | 'summary'>): string 
     : 'the at-least-once guarantee holds; duplicates are allowed';
   const what = `${guarantee}${exceptionsOf(verdict)}`;
   if (complete) return `PROVED: ${job}: ${what} (${applied})`;
+  if (verdict.endedAtSavepoint)
+    return `PROVED: ${job}: ${what}, up to the savepoint at which it was stopped (${applied})`;
   return `PROVED: ${job}: ${what}, so far (${applied}; the job is incomplete)`;
 }
 
-/** Whether the job has ended before its input. */
-export function isIncomplete({ state, complete }: Pick<Verdict, 'state' | 'complete'>): boolean {
-  return !complete && (state === 'failed' || state === 'cancelled');
+/** Whether the job has ended before its input, and without handing it over. */
+export function isIncomplete(
+  verdict: Pick<Verdict, 'state' | 'complete' | 'endedAtSavepoint'>,
+): boolean {
+  const { state, complete, endedAtSavepoint } = verdict;
+  return !complete && !endedAtSavepoint && (state === 'failed' || state === 'cancelled');
 }
 
 function exceptionsOf({ failed, late }: Pick<Verdict, 'failed' | 'late'>): string {

@@ -41,6 +41,8 @@ export interface Verdict {
   readonly exactlyOnce: boolean;
   /** The job had ended with all its input processed; otherwise what it did so far was looked at. */
   readonly complete: boolean;
+  /** It was ended by `savepoint --stop`, and has left the rest of its input to the restored job. */
+  readonly endedAtSavepoint?: true;
   /** The records that failed and were not retried. The output lacks them. */
   readonly failed: number;
   /** The records that were dropped as late. */

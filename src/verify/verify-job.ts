@@ -34,6 +34,7 @@ import {
   writersOf,
   writtenBy,
 } from '../job/index.ts';
+import { endedAtSavepoint } from '../leader/index.ts';
 import { CheckedJob } from './checked-job.ts';
 import { type CutFile, cutFile } from './cut.ts';
 import { DeadLetterCheck } from './dead-letter-check.ts';
@@ -326,6 +327,7 @@ class Verification {
       state,
       exactlyOnce: this.#job.exactlyOnce,
       complete: this.#job.complete,
+      ...(endedAtSavepoint(this.#job.record) && { endedAtSavepoint: true as const }),
       failed: Math.max(0, letters - retried),
       late: this.#late,
     };

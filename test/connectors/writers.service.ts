@@ -121,8 +121,9 @@ testUnless(
       await send();
       await delivered();
       await cluster.done('savepoint', 'writers', 'saved', '--stop');
-      const { stdout } = await cluster.run('verify', 'writers');
-      t.regex(stdout, /^INCOMPLETE: .* its logs show no violation/m);
+      const { code, stdout } = await cluster.run('verify', 'writers');
+      t.regex(stdout, /^PROVED: .* up to the savepoint/m);
+      t.is(code, 0);
       t.is(await count(`${SECOND_WRITERS} AND delivered > 0`), 2);
       await send();
       await cluster.done('run', 'writers.json', '--from', 'saved', '--detach');

@@ -102,8 +102,9 @@ export const verifyCommand: Command = {
   summary: 'check from its logs that a job processed each record exactly once',
   help: `Rereads the job's logs, sources, sink and dead-letter queue, and checks them against rules that are
 independent of the code that wrote them. If a check fails, its first violation is shown and the exit
-code is 1, as it is for a job that failed or was cancelled before the end of its input. With dead
-letters it is 4, as for \`run\`. For a running job, a consistent snapshot is checked.
+code is 1, as it is for a job that failed or was cancelled before the end of its input, other
+than by \`savepoint --stop\`. With dead letters it is 4, as for \`run\`. For a running job, a
+consistent snapshot is checked.
 
 With --source, it instead compares each table that holds a followed PostgreSQL view with that view,
 at the same commit, and prints the rows that differ. The job must be running, and writes may continue.`,
