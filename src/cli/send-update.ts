@@ -6,7 +6,7 @@
  */
 import { resolve } from 'node:path';
 import type { Service, Updated, UpdateRequest } from '../api/index.ts';
-import { fault, unlistedWarning, warningLine } from '../core/index.ts';
+import { fault } from '../core/index.ts';
 import {
   clusterSpec,
   type JobSettings,
@@ -16,9 +16,8 @@ import {
 import { storePackage, unstorePackage } from '../job-manager/index.ts';
 import type { JobView } from '../leader/index.ts';
 import type { CommandLine } from './command-line.ts';
-import { visible } from './format/index.ts';
 import { changedUploads } from './input-uploads.ts';
-import { type Io, write } from './io.ts';
+import type { Io } from './io.ts';
 import { freshnessOf, paramsOf, refreshOf, settingsOf } from './job-settings.ts';
 import { packageFor } from './job-upload.ts';
 import { isScript } from './read-spec.ts';
@@ -69,13 +68,12 @@ export async function sendUpdate(
     stored.code?.id === id || (await service.jobs()).some((view) => view.job === id);
   if (isPackageInUse) return send(request);
 
-  for (const path of await changedUploads({ spec: stored, io, flags: line.flags }, stored)) {
-    const text = warningLine(
-      unlistedWarning(
-        `${path} has changed, but the job keeps reading the copy that was uploaded when it started; to change a table while a job runs, keep it in HyDFS`,
-      ),
-    );
-    await write(io.stderr, `${visible(text)}\n`);
+  const inputs = { spec: stored, io, flags: line.flags };
+  const [source] = line.flags.keepState ? [] : await changedUploads(inputs, stored);
+  if (source !== undefined) {
+    const problem =
+      'it has changed, but an input is uploaded only once; start over with `rainstorm run --restart`';
+    throw fault('TABLE_OUTDATED', { source, problem });
   }
   const local = await packageFor(service, spec ?? withArguments(stored, settings), {
     io,

@@ -147,6 +147,8 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
   readonly canReread?: boolean;
   /** True for a source that never ends by itself; it is followed without being told to. */
   isEndless?(options: Options): boolean;
+  /** The job does not stop until `finish` has succeeded, and so waits for a server that is down. */
+  readonly mustFinish?: boolean;
   /** @param others the rest of its group */
   open(
     context: CheckedContext<Options, SourceSpec, Checked>,

@@ -113,6 +113,7 @@ export {
   locateSink,
   sourceLocation,
 } from './locations.ts';
+export { filesOfTable } from './lookup/file-signature.ts';
 export { readTable } from './lookup/read-table.ts';
 export { causeOf, type TablePosition, UNREAD_TABLE } from './lookup/reloaded-table.ts';
 export { openInput } from './open-input.ts';

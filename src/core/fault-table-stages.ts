@@ -70,6 +70,11 @@ export const stageFaults = {
     exit: 1,
     says: "the new version of {name} {how} during its switch{why}; {tables}; fix any error and run the job's command again, or restore the old text and run it",
   },
+  STOPPED_DURING_SWITCH: {
+    domain: 'user',
+    exit: 1,
+    says: "{name} has ended during the switch to a new version, so {tables} may hold the results of another version; run the job's command again to recompute them",
+  },
   VERSION_REFUSED: {
     domain: 'user',
     exit: 2,

@@ -132,6 +132,12 @@ export const faultTable = {
     exit: 1,
     says: 'cannot reload the lookup table {source}: {reason}; fix the table; until then the job uses its previous rows',
   },
+  /** {problem} ends with a remedy. */
+  TABLE_OUTDATED: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot reload {source}: {problem}, or pass --keep-state to continue with its old rows',
+  },
   SOURCE_LINE_TOO_LONG: {
     domain: 'user',
     exit: 1,

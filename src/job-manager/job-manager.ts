@@ -35,12 +35,12 @@ import {
   type Logger,
   type Random,
   randomId,
-  unlistedWarning,
   type Warning,
 } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import {
   decodeJobSpec,
+  type JobPlan,
   type JobSpec,
   planJob,
   specFingerprint,
@@ -77,7 +77,7 @@ import { verifySource } from './savepoints/verify-source.ts';
 import { acknowledgeJob, completeAcknowledgement } from './stored/acknowledge.ts';
 import { JobDisk, readablePlan } from './stored/job-disk.ts';
 import type { NodeTasks } from './stored/node-tasks.ts';
-import { isHalfSwitched, switchingVersion } from './versions/switch-progress.ts';
+import { switchingVersion, unswitchedTables } from './versions/switch-progress.ts';
 import { VersionKeeper, type Widening } from './versions/version-keeper.ts';
 
 /** Wraps a submission in further work of the caller's. No other submission runs in between (B1). */
@@ -209,33 +209,28 @@ export class JobManager implements JobService {
   }
 
   async stop(job: string, asked: StopMode): Promise<JobView> {
-    const { view, mode, warnings: ofVersions } = await this.#versions.beforeStop(job, asked);
+    const { view, mode, lostTables } = await this.#versions.beforeStop(job, asked);
     if (endedAtSavepoint(view)) return view; // its sources belong to the restored job
     const id = view.job;
     if (mode === 'drain') await this.#letters.drain(id);
     else await this.#options.leader.stop(id, mode);
-    const ofCancel = mode === 'now' ? await this.#afterCancel(id) : [];
-    const warnings = [...ofVersions, ...ofCancel];
-    return { ...this.#known.find(id), ...(warnings.length > 0 && { warnings }) };
+    const plan = readablePlan(this.#known.record(id));
+    const warnings = plan !== null && mode === 'now' ? await this.#afterCancel(plan) : [];
+    const isCutOff = plan !== null && mode === 'now' && !view.isPending;
+    const unswitched = isCutOff ? await unswitchedTables(this.#options.fs, plan) : [];
+    const doubtfulTables = [...lostTables, ...unswitched];
+    return {
+      ...this.#known.find(id),
+      ...(warnings.length > 0 && { warnings }),
+      ...(doubtfulTables.length > 0 && { doubtfulTables }),
+    };
   }
 
   /** Releases what a cancelled job holds at its sources, such as a replication slot. Warns of what it leaves behind. */
-  async #afterCancel(id: string): Promise<readonly Warning[]> {
-    const plan = readablePlan(this.#known.record(id));
-    if (plan === null) return [];
-    const warnings: Warning[] = [];
-    if (!this.#known.find(id).isPending && (await isHalfSwitched(this.#options.fs, plan))) {
-      warnings.push(
-        unlistedWarning(
-          'only some outputs may have switched to the new version; run the job again to recompute them',
-        ),
-      );
-    }
-    if (plan.spec.sources.some(({ connector }) => connector)) {
-      await this.#options.leader.whenEnded(id);
-      warnings.push(...(await releaseJob(plan, 'sources', connectorHost(this.#options, id))));
-    }
-    return warnings;
+  async #afterCancel(plan: JobPlan): Promise<readonly Warning[]> {
+    if (!plan.spec.sources.some(({ connector }) => connector)) return [];
+    await this.#options.leader.whenEnded(plan.id);
+    return releaseJob(plan, 'sources', connectorHost(this.#options, plan.id));
   }
 
   async scale(job: string, stage: string, tasks: number): Promise<JobView> {

@@ -43,6 +43,8 @@ export interface DeadLetterLine {
    * differed.
    */
   readonly input?: string;
+  /** For a letter that came with a savepoint, the id of that savepoint. */
+  readonly savepoint?: string;
 }
 
 /** How a letter of a Python part is retried. Without `line` and `payload`, its value is sent. */

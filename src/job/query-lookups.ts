@@ -4,7 +4,7 @@ import type { SourceSpec } from './endpoint-specs.ts';
 import { sourcesReaching } from './job-graph.ts';
 import type { JobSpec } from './job-spec.ts';
 import { queriesOf } from './queries.ts';
-import { projectionOf } from './query-projection.ts';
+import { fileColumnsOf, projectionOf } from './query-projection.ts';
 import { readerOfSource } from './shared-sources.ts';
 
 /** The sources whose rows a followed query reads within `lookup()`. */
@@ -21,11 +21,14 @@ export function lookedUpSources(spec: JobSpec): number[] {
   });
 }
 
-/** The fields of a table in `lookup()` that its query needs from the rows themselves, and not from their path. */
+/** The fields of a table in `lookup()` that its query needs from the rows themselves: neither optional, nor from their path. */
 export function lookedUpFields(spec: JobSpec, source: number): string[] {
   const needed = lookedUpSources(spec).includes(source) ? projectionOf(spec, source) : undefined;
   const { fields = [] } = spec.sources[source];
-  return needed?.filter((column) => !fields.some(({ name }) => name === column)) ?? [];
+  const { optional = [] } = fileColumnsOf(spec, source);
+  if (needed === undefined || optional.includes('*')) return [];
+  const exempt = [...optional, ...fields.map(({ name }) => name)].map((name) => name.toLowerCase());
+  return needed.filter((column) => !exempt.includes(column.toLowerCase()));
 }
 
 /** Whether `stage` looks up a followed source, whose backlog has no order with that of another source. */

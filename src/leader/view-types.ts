@@ -81,6 +81,8 @@ export interface JobView extends LagView, ServerViews {
   readonly remarks?: readonly string[];
   /** In the answer to a cancellation: what could not be cleaned up. */
   readonly warnings?: readonly Warning[];
+  /** In the answer to a stop: the tables that an unfinished switch may have left with another version's results. */
+  readonly doubtfulTables?: readonly string[];
   /** How many of its dead letters were retried; absent for none. */
   readonly retried?: number;
   /** The external systems that its tasks wait for, one message each; absent when there is none. */

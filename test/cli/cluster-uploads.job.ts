@@ -184,6 +184,29 @@ test.serial(
   },
 );
 
+test.serial('an update keeps the upload of a changed table only with --keep-state', async (t) => {
+  const place = new Place(t);
+  place.write('prices.csv', 'item,price\ntea,3\n');
+  place.write(
+    'priced.py',
+    `import rainstorm
+sales = rainstorm.jsonl('sales.log', follow=True)
+@sales.join(rainstorm.csv('prices.csv'), key='item')
+def priced(sale, price):
+    return price
+sales.run()
+`,
+  );
+  await store('sales.log', '{"item": "tea"}\n');
+  await place.done(t, there('run', 'priced.py', '-o', 'hydfs:priced.jsonl', '--detach'));
+  place.write('prices.csv', 'item,price\ntea,4\n');
+  const refused = await place.run(there('update', 'priced'));
+  t.is(refused.code, 2);
+  t.regex(refused.stderr, /cannot reload prices\.csv: it has changed/);
+  await place.done(t, there('update', 'priced', '--keep-state'));
+  await node.service.stop('priced', 'now');
+});
+
 test.serial('a node refuses an upload that was cut off', async (t) => {
   const text = JSON.stringify({
     sources: [{ file: 'cut.txt' }],

@@ -114,9 +114,11 @@ test('an update, a resumption and a savepoint each read the table again', async 
 
   await suspend(running);
   rmSync(place.path('prices.csv'));
-  running = shop.start(t);
+  const unreadable = await shop.start(t).ended;
+  t.is(unreadable.code, 2);
+  t.regex(oneLine(unreadable.stderr), /cannot reload prices\.csv: .*--keep-state/);
+  running = shop.start(t, '--keep-state');
   t.deepEqual(await shop.prices('tea'), ['4']);
-  t.regex(running.stderr(), /warning: cannot reload the lookup table prices\.csv/);
 
   await suspend(running);
   shop.publish('item,price\ntea,6\n');
@@ -131,17 +133,20 @@ test('an update, a resumption and a savepoint each read the table again', async 
 });
 
 // Its table is stored as earlier releases stored every table.
-test('a table that was read once is reported by an update, and reloaded after a savepoint', async (t) => {
+test('a changed table that was read once refuses an update, and is reloaded after a savepoint', async (t) => {
   const shop = new Shop(t, `${PRICED}prices.to('copy.csv')\n`);
   const { place } = shop;
   shop.publish('item,price\ntea,3\n');
   const running = shop.start(t);
   t.deepEqual(await shop.prices('tea'), ['3']);
-  shop.publish('item,price\ntea,4\n');
-  t.regex(
-    await place.done(t, ['update', 'job']),
-    /prices\.csv cannot be reloaded and keeps its rows/,
-  );
+  t.notRegex(await place.done(t, ['update', 'job']), /prices/);
+  for (const rows of ['tea,3\njam,5', 'tea,4']) {
+    shop.publish(`item,price\n${rows}\n`);
+    const refused = await place.run(['update', 'job']);
+    t.is(refused.code, 2);
+    t.regex(oneLine(refused.stderr), /cannot reload prices\.csv: it has changed, .*savepoint/);
+  }
+  await place.done(t, ['update', 'job', '--keep-state']);
   await place.done(t, ['savepoint', 'job', 'saved', '--stop']);
   await running.ended;
   place.write('priced.py', `${PRICED}sales.run()\n`);

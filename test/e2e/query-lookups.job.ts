@@ -187,16 +187,16 @@ test.serial('a stop waits for the backlog of a table too', async (t) => {
   t.is(await sold, 5);
 });
 
-test('a JSON version in which no row has a field gives a warning', async (t) => {
+test('a JSON version that has lost a field is not used', async (t) => {
   const shop = new Shop(t, "'prices.jsonl'");
   shop.place.write('prices.jsonl', '{"item": "jam"}\n{"item": "tea", "price": 3}\n');
   const job = shop.run();
   t.is(await shop.priceOf(0), 3);
-  t.notRegex(job.stderr(), /has the field/);
   shop.place.write('prices.jsonl', '{"item": "tea", "cost": 4}\n');
-  await until(() => /no row of .*prices.jsonl has the field price,/.test(oneLine(job.stderr())), {
-    what: 'the warning',
+  await until(() => /cannot reload .* no row with the field price/.test(oneLine(job.stderr())), {
+    what: 'the problem',
   });
+  t.is(await shop.sell('tea'), 3);
 });
 
 test('a wider type does not rebuild the query', async (t) => {

@@ -1,4 +1,5 @@
 /** Retries and dead letters that race with a savepoint, or with `stop`, `update` or `scale`. */
+import { rmSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { LetterRetry } from '../../src/job-manager/retry/letter-retry.ts';
 import { type JobView, Leader } from '../../src/leader/index.ts';
@@ -69,6 +70,9 @@ test.serial('a savepoint waits for a retried record, and includes its result', a
   const job = await retried(t);
   t.notRegex((await job.save('--stop')).stderr, /dead letter/);
   t.deepEqual(job.ids(), [1, 2, 3]);
+  const { code, stdout } = await job.run(['verify', 'shop']);
+  t.regex(stdout, /^PROVED: .* up to the savepoint/m);
+  t.is(code, 0);
 });
 
 for (const [where, [steps, options]] of Object.entries(graphs)) {
@@ -140,12 +144,30 @@ test.serial('a savepoint resumes a suspended job for its retried record', async 
   t.like(await job.list('jobs'), [{ state: 'suspended' }]);
 });
 
-test.serial('a retried record that fails again is reported as an open dead letter', async (t) => {
+test.serial('a retried record that fails again stays an open dead letter', async (t) => {
   const job = new RetriedOrders(t);
   await job.fail();
   await job.retry();
-  t.regex((await job.save('--stop')).stderr, /1 dead letter is not in the savepoint/);
+  await job.save('--stop');
   t.is((await job.letters()).length, 2);
+  await job.restore();
+  t.is((await job.letters('--earlier')).length, 1);
+});
+
+test.serial('a dead letter moves with each savepoint, and gives exit code 4', async (t) => {
+  const job = new RetriedOrders(t);
+  await job.fail();
+  await job.save('--stop');
+  for (const id of [4, 5]) {
+    rmSync(job.path('.rainstorm'), { recursive: true });
+    await job.restoreWith(id);
+    t.regex((await job.letters('--earlier')).join('\n'), /^[^\n]*orders\.jsonl[^\n]*$/);
+    await job.save('--stop', '--overwrite');
+    t.is((await job.run(['stop', 'shop'])).code, 4);
+  }
+  await job.done(t, ['dlq', 'dismiss', 'shop']);
+  await job.restoreWith(6);
+  await job.done(t, ['stop', 'shop']);
 });
 
 for (const steps of [PLAIN, KEYED]) {
@@ -154,7 +176,7 @@ for (const steps of [PLAIN, KEYED]) {
     const job = new RetriedOrders(t, steps);
     const env = { RAINSTORM_FAILPOINT: 'letters.before-write' };
     t.is((await rainstorm(t, ['run', 'shop.py'], { cwd: job.dir, env })).signal, 'SIGKILL');
-    t.regex((await job.save('--stop')).stderr, /1 dead letter is not in the savepoint/);
+    await job.save('--stop');
     t.is((await job.letters()).length, 1);
   });
 }
@@ -186,7 +208,7 @@ test.serial('a retry that arrives during a final savepoint is refused', async (t
     };
   });
   t.teardown(restore);
-  t.regex((await job.save('--stop')).stderr, /1 dead letter is not in the savepoint/);
+  await job.save('--stop');
   t.not((await retries[0]).code, 0);
   t.notRegex((await job.letters())[0], /retried/);
 });

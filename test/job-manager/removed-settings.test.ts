@@ -13,7 +13,6 @@ type Objects = Readonly<Record<string, string>>;
 
 const COMMAS = 'item;price\na;1,5\nb;2,5\n';
 const POINTS = COMMAS.replaceAll(',', '.');
-const HARMLESS = { kind: 'harmless' };
 const JOB = {
   name: 'job',
   sources: [{ file: 'in.csv' }],
@@ -65,23 +64,25 @@ async function judge(
   return judgeRemoval({ id: 'job', spec, fs: {} as FileSystem, host }, 0, edited, name);
 }
 
-function needs(option: string): object {
-  return { kind: 'removed', clause: `its URL needs "${option}" to be read as before` };
+function needs(option: string): string {
+  return `its URL needs "${option}" to be read as before`;
 }
 
 test('a pattern needs its setting only if an object has that very key', async (t) => {
-  t.deepEqual(await judge(t, 'pattern', { in1: COMMAS }), HARMLESS);
-  t.deepEqual(await judge(t, 'pattern', { 'in[1]': COMMAS }), needs('pattern=true'));
+  t.is(await judge(t, 'pattern', { in1: COMMAS }), null);
+  t.is(await judge(t, 'pattern', { 'in[1]': COMMAS }), needs('pattern=true'));
 });
 
 test('decimals need their setting only if the sample shows others', async (t) => {
-  t.deepEqual(await judge(t, 'decimal', { in1: POINTS }, '.'), HARMLESS);
-  t.deepEqual(await judge(t, 'decimal', { in1: COMMAS }, ['PRICE']), HARMLESS);
-  t.deepEqual(await judge(t, 'decimal', { in1: COMMAS }, '.'), needs('decimal=.'));
-  t.deepEqual(await judge(t, 'decimal', { in1: POINTS }, ['price']), needs('decimal=price'));
+  t.is(await judge(t, 'decimal', { in1: POINTS }, '.'), null);
+  t.is(await judge(t, 'decimal', { in1: COMMAS }, ['PRICE']), null);
+  t.is(await judge(t, 'decimal', { in1: COMMAS }, '.'), needs('decimal=.'));
+  t.is(await judge(t, 'decimal', { in1: POINTS }, ['price']), needs('decimal=price'));
 });
 
-test('a deleted sample gives a warning with the value that stays in effect', async (t) => {
-  const removal = await judge(t, 'decimal', {}, ['price']);
-  t.regex(removal.kind === 'unknown' ? removal.warning : '', /as with "decimal=price"/);
+test('a deleted sample is refused, with the option that keeps the value', async (t) => {
+  await t.throwsAsync(judge(t, 'decimal', {}, ['price']), {
+    code: 'USAGE',
+    message: /add "decimal=price" to its URL/,
+  });
 });

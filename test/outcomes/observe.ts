@@ -82,7 +82,7 @@ async function observeOne(
   const parts = [
     commands.map(exitOf).join(', then '),
     await fateOf(scene, name, before),
-    ...(/^warning: (?!.* changed since this job started)/m.test(messages) ? ['warning'] : []),
+    ...(/^warning: /m.test(messages) ? ['warning'] : []),
     rows === null ? 'no output' : rows.sort().join(' ') || 'no rows',
   ];
   return {

@@ -15,7 +15,7 @@ const PACKAGE = 'operators/rainstorm';
 const ENGINE: readonly Bug[] = [
   {
     name: 'a load forgets the dead letters of the run before it',
-    file: 'src/job-manager/accept/earlier-letters.ts',
+    file: 'src/job-manager/runs/earlier-letters.ts',
     from: 'if (!withOwn) return;',
     to: 'return;',
     caughtBy: ['test/e2e/accounting.job.ts', 'load into'],

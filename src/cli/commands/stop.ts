@@ -1,7 +1,7 @@
 /** `rainstorm stop`: drains or cancels a job, waits for its end, and prints its final counts. */
 
 import type { Service } from '../../api/index.ts';
-import { sleep, warningLine } from '../../core/index.ts';
+import { fault, isFault, sleep, warningLine } from '../../core/index.ts';
 import { jobWarningLine, planJob, readWarnings } from '../../job/index.ts';
 import { withObstacle } from '../../job-manager/index.ts';
 import {
@@ -27,7 +27,8 @@ const NOTICE_MS = 1000;
 
 interface Stopped {
   readonly view: JobView;
-  readonly missing: Error | null;
+  /** Why its results are not whole. */
+  readonly problem: Error | null;
 }
 
 async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
@@ -38,9 +39,12 @@ async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
     // `ask` repeats the request if the job's process exits, and a new version may have replaced this id.
     if (job !== stopping.name) job = stopping.job;
     const view = await awaitEnd(service, stopping, mode, io);
-    return { view, missing: await missingRecords(service, view, commandSpeller(line, io)) };
+    const tables = stopping.doubtfulTables?.join(', ');
+    if (tables !== undefined)
+      return { view, problem: fault('STOPPED_DURING_SWITCH', { name: view.name, tables }) };
+    return { view, problem: await missingRecords(service, view, commandSpeller(line, io)) };
   };
-  const { view, missing } = await ask(line, io, request, { runs: true, waits: true });
+  const { view, problem } = await ask(line, io, request, { runs: true, waits: true });
   const { name, state, reason, stages } = view;
   const read = stages.at(0)?.counts.in;
   const written = resultCount(stages);
@@ -50,8 +54,8 @@ async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
   const why = reason === null ? '' : ` (${reason})`;
   const text = `job ${name} (${view.job.slice(0, 8)}) is ${state}${why}${counted}`;
   await printResult(line, io, { text, json: view });
-  if (state === 'failed') return 1;
-  if (missing !== null) throw missing;
+  if (state === 'failed' && !isFault(problem, 'STOPPED_DURING_SWITCH')) return 1;
+  if (problem !== null) throw problem;
   return 0;
 }
 

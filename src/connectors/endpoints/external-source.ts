@@ -10,7 +10,8 @@
  *   X1  The connector is opened only at a durable position.
  *   X2  A position holds the records that its step rejected. The next step waits until they are
  *       dead letters, so only the newest durable position can hold letters that are missing.
- *   X3  The end is durable before the connector is released, and no attempt opens it after that.
+ *   X3  The end is durable before the connector is released, and no attempt opens it after that,
+ *       except to finish a source with `mustFinish`.
  */
 import { type Fault, orAborted, present, processEnvironment } from '../../core/index.ts';
 import { type JobWarning, sourcesReadBy } from '../../job/index.ts';
@@ -227,7 +228,8 @@ export class ExternalSource implements Source {
   async confirm(): Promise<void> {
     await this.#whenDurable();
     await this.#writeLetters();
-    await this.#connected?.finish?.();
+    if (this.#bound.side.mustFinish) await this.#finishDespiteOutages();
+    else await this.#connected?.finish?.();
     await this.#disconnect();
     const warning = await release(this.#bound, this.#host);
     if (warning !== null) await this.#task.warn?.({ topic: this.#bound.id, message: warning });
@@ -335,6 +337,18 @@ export class ExternalSource implements Source {
       .then(() => {
         if (!this.#signal.aborted) this.#task.clock.timer(0, this.#task.arrived);
       });
+  }
+
+  async #finishDespiteOutages(): Promise<void> {
+    if (this.#connection === null) await this.#connect();
+    for (;;) {
+      await this.#reopening;
+      try {
+        return await this.#connected?.finish?.();
+      } catch (error) {
+        this.#reopen(error);
+      }
+    }
   }
 
   async #connect(): Promise<void> {

@@ -10,7 +10,11 @@ const TIME_STEP_MS = 2000;
 type Table = Pick<SourceOptions, 'plan' | 'index' | 'fs' | 'clock'>;
 
 /** The files of the table as they are now. */
-export async function filesOfTable({ plan, index, fs }: Table): Promise<readonly CurrentFile[]> {
+export async function filesOfTable({
+  plan,
+  index,
+  fs,
+}: Omit<Table, 'clock'>): Promise<readonly CurrentFile[]> {
   const source = plan.spec.sources[index];
   const listed = await listFiles(plan.spec, source, fs);
   return listed === null ? [{ name: source.file }] : currentFiles(plan.spec, source, listed, fs);

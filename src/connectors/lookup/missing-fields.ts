@@ -2,7 +2,7 @@
 import { decodeBlock, noticeOf, TextBlock } from '../../tuples/index.ts';
 import type { SourceRecords } from '../source.ts';
 
-/** Those of `fields` that no row has. None if there is no row that is a JSON object. */
+/** Those of `fields` that no row has, in any letter case. None if there is no row that is a JSON object. */
 export function missingFields(
   steps: readonly SourceRecords[],
   fields: readonly string[],
@@ -11,7 +11,10 @@ export function missingFields(
   for (const line of fields.length > 0 ? linesOf(steps) : []) {
     const row = objectOf(line);
     if (row === null) continue;
-    missing = (missing ?? [...fields]).filter((name): boolean => !Object.hasOwn(row, name));
+    const keys = Object.keys(row).map((key) => key.toLowerCase());
+    missing = (missing ?? [...fields]).filter(
+      (name): boolean => !keys.includes(name.toLowerCase()),
+    );
     if (missing.length === 0) break;
   }
   return missing ?? [];

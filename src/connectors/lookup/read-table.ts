@@ -10,7 +10,7 @@
 import { createHash } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { closingAfter, fault, isFault, orAborted, sleep, system } from '../../core/index.ts';
-import { lookedUpSources } from '../../job/index.ts';
+import { lookedUpFields, lookedUpSources } from '../../job/index.ts';
 import { BLOCK_BYTES, decodeBlock, noticeOf, TextBlock } from '../../tuples/index.ts';
 import { type BoundSource, boundSource, type ConnectorHost } from '../endpoints/endpoints.ts';
 import { failed } from '../external/errors.ts';
@@ -22,6 +22,7 @@ import type { Source, SourceOptions, SourceRecords } from '../source.ts';
 import { identify } from '../text/text-identity.ts';
 import { type SetFile, TextSource } from '../text/text-source.ts';
 import { filesOfTable } from './file-signature.ts';
+import { missingFields } from './missing-fields.ts';
 
 const QUIET_MS = 500;
 /** Files that keep changing are read so many times before that is reported. */
@@ -33,22 +34,43 @@ export interface TableContent {
   readonly rows: number;
   /** A hash of the rows that does not depend on how they are numbered or divided into blocks. */
   readonly digest: string;
+  /** The fields that the query uses, and that no JSON row has had so far. Absent if there are none. */
+  readonly absent?: readonly string[];
 }
+
+export type TableVersion = Omit<TableContent, 'steps'>;
 
 export interface ReadTableOptions extends Omit<SourceOptions, 'from' | 'until' | 'arrived'> {
   readonly signal: AbortSignal;
   readonly env: ConnectorHost['env'];
   /** The number of the first row. */
   readonly first: number;
-  /** The version in use has rows, so files without any bytes are taken to be truncated. */
-  readonly hasRows: boolean;
+  /** The version in use, if there is one. */
+  readonly previous: TableVersion | null;
 }
 
 /** @throws TABLE_INCOMPLETE, TABLE_WRITERS_UNKNOWN, and what opening and reading the source throws */
 export async function readTable(options: ReadTableOptions): Promise<TableContent> {
   const bound = boundSource(options.plan, options.index);
   const steps = await (bound === null ? readQuietFiles(options) : readExternal(bound, options));
-  return { steps, rows: rowsIn(steps), digest: digestOf(steps) };
+  const content = { steps, rows: rowsIn(steps), digest: digestOf(steps) };
+  const absent = absentFields(content, options);
+  return { ...content, ...(absent.length > 0 && { absent }) };
+}
+
+/** Like a column of a CSV file, a field may appear later, but must not disappear unless it is optional. */
+function absentFields(
+  { steps, rows, digest }: TableContent,
+  { plan, index, previous }: ReadTableOptions,
+): readonly string[] {
+  const required = lookedUpFields(plan.spec, index);
+  const unseen = previous === null ? required : (previous.absent ?? []);
+  if (rows === 0) return unseen;
+  const absent = missingFields(steps, required);
+  const lost = absent.filter((field) => !unseen.includes(field));
+  if (lost.length === 0 || digest === previous?.digest) return absent;
+  const how = `has no row with the field ${lost.join(', ')}, which is not declared optional`;
+  throw fault('TABLE_INCOMPLETE', { source: plan.spec.sources[index].file, how });
 }
 
 async function readExternal(
@@ -103,7 +125,8 @@ async function readQuietFiles(options: ReadTableOptions): Promise<SourceRecords[
     if (isChanging && tries < TRIES) continue;
     if (isChanging) throw fault('TABLE_INCOMPLETE', { source: source.file, how: 'keeps changing' });
     if (read.status === 'rejected') throw read.reason;
-    if (options.hasRows && files.every(({ identity }) => identity.size === 0))
+    const hadRows = (options.previous?.rows ?? 0) > 0; // so files without any bytes were truncated
+    if (hadRows && files.every(({ identity }) => identity.size === 0))
       throw fault('TABLE_INCOMPLETE', { source: source.file, how: 'is an empty file' });
     return read.value;
   }

@@ -9,20 +9,12 @@
  *   T3  Any later version is sent only if its rows differ. If it cannot be read, the user is warned, and the last
  *       version stays in use until the next interval.
  */
-import {
-  fault,
-  isFault,
-  processEnvironment,
-  reasonOf,
-  type Timer,
-  unlistedWarning,
-} from '../../core/index.ts';
-import { type JobWarning, lookedUpFields } from '../../job/index.ts';
+import { fault, isFault, processEnvironment, reasonOf, type Timer } from '../../core/index.ts';
+import type { JobWarning } from '../../job/index.ts';
 import { Outage } from '../external/outage.ts';
 import type { Source, SourceOptions, SourceRecords, SourceStep } from '../source.ts';
 import { fileSignature } from './file-signature.ts';
-import { missingFields } from './missing-fields.ts';
-import { readTable, type TableContent } from './read-table.ts';
+import { readTable, type TableContent, type TableVersion } from './read-table.ts';
 
 /** The longest delay of a timer. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
@@ -34,7 +26,7 @@ export interface TablePosition {
   /** How many versions have been begun. */
   readonly count: number;
   /** The newest complete version. */
-  readonly sent: (Omit<TableContent, 'steps'> & { readonly generation: number }) | null;
+  readonly sent: (TableVersion & { readonly generation: number }) | null;
 }
 
 export const UNREAD_TABLE: TablePosition = { offset: 0, count: 0, sent: null };
@@ -42,10 +34,11 @@ export const UNREAD_TABLE: TablePosition = { offset: 0, count: 0, sent: null };
 type Phase =
   | { readonly kind: 'due' }
   | { readonly kind: 'reading' }
-  | ({ readonly kind: 'sending'; readonly steps: SourceRecords[]; readonly count: number } & Pick<
-      TableContent,
-      'rows' | 'digest'
-    >)
+  | ({
+      readonly kind: 'sending';
+      readonly steps: SourceRecords[];
+      readonly count: number;
+    } & TableVersion)
   | { readonly kind: 'idle'; readonly timer: Timer | null }
   | { readonly kind: 'failed'; readonly error: unknown };
 
@@ -119,10 +112,12 @@ export class ReloadedTable implements Source {
     return this.position.sent?.generation !== this.#generation;
   }
 
-  #next({ steps, count, rows, digest }: Phase & { kind: 'sending' }): SourceRecords {
+  #next({ steps, count, rows, digest, absent }: Phase & { kind: 'sending' }): SourceRecords {
     const step = steps.shift() ?? NO_ROWS;
     const [generation, complete] = [this.#generation, steps.length === 0];
-    const sent = complete ? { generation, rows, digest } : this.position.sent;
+    const sent = complete
+      ? { generation, rows, digest, ...(absent && { absent }) }
+      : this.position.sent;
     this.position = { offset: this.position.offset + step.bytes, count, sent };
     if (complete) {
       this.#options.log.info('loaded the lookup table', { source: this.name, rows });
@@ -139,12 +134,6 @@ export class ReloadedTable implements Source {
     if (content.rows === 0 && (sent?.rows ?? 0) > 0) {
       const message = `the lookup table ${this.name} has no rows any more, so nothing matches`;
       await this.#warn({ topic: message, message, isNote: true });
-    }
-    const { plan, index } = this.#options;
-    const missing = missingFields(content.steps, lookedUpFields(plan.spec, index)).join(', ');
-    if (missing !== '') {
-      const problem = `no row of ${this.name} has the field ${missing}, so lookup() gives null`;
-      await this.#warn({ topic: problem, message: unlistedWarning(problem) });
     }
     // Each version gets a count that no logged row has (T1).
     this.#enter({ kind: 'sending', ...content, steps: [...content.steps], count: count + 1 });
@@ -191,8 +180,8 @@ export class ReloadedTable implements Source {
 
   #read(first: number): Promise<TableContent> {
     const { env = processEnvironment() } = this.#options;
-    const hasRows = (this.position.sent?.rows ?? 0) > 0;
-    return readTable({ ...this.#options, env, signal: this.#stop.signal, first, hasRows });
+    const previous = this.position.sent;
+    return readTable({ ...this.#options, env, signal: this.#stop.signal, first, previous });
   }
 
   async #warn(found: JobWarning): Promise<void> {

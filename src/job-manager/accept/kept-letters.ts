@@ -22,8 +22,8 @@ import {
   sinkSpecs,
 } from '../../job/index.ts';
 import { consumedInput } from '../runs/consumed-input.ts';
+import { hasOpenLetters, inheritLetters } from '../runs/earlier-letters.ts';
 import { isScheduledLoad } from './continued-sources.ts';
-import { hasOpenLetters, inheritLetters } from './earlier-letters.ts';
 
 interface Successor extends Pick<JobPlan, 'id' | 'spec'> {
   /** It computes the results of the job with its name again, from input that was found to be complete. */
@@ -38,7 +38,8 @@ export async function keepLetters(
   job: Successor,
   replaced: readonly JobPlan[],
 ): Promise<void> {
-  const hasInherited = (await lengthOf(fs, earlierLettersFileName(job.id))) !== null;
+  const isRestored = job.spec.savepoint !== undefined; // it has only the letters of its savepoint
+  const hasInherited = !isRestored && (await lengthOf(fs, earlierLettersFileName(job.id))) !== null;
   for (const previous of replaced) {
     const isOwnRun = previous.spec.name === job.spec.name;
     if (isOwnRun && job.isReset && readsNewFiles(previous.spec))

@@ -15,10 +15,10 @@ import {
   type SinkSpec,
   sinkSpecs,
 } from '../../job/index.ts';
+import { inheritLetters } from '../runs/earlier-letters.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { unsupported } from '../streams/connect-streams.ts';
 import { isAcknowledged, isScheduledLoad } from './continued-sources.ts';
-import { inheritLetters } from './earlier-letters.ts';
 import { inheritState, lastRunWithState } from './earlier-state.ts';
 import { type EarlierLoad, sharedSinks } from './loaded-input.ts';
 import { countsAsRead, loadedBy, seenBy } from './seen-by.ts';

@@ -11,16 +11,18 @@
  * 3. A discarded version may have taken a table. Then even scripts that fit get a new version, which takes it back.
  * 4. So does any edit after a version has switched only some of its tables.
  * 5. A job that has produced nothing starts over instead of being refused, as after a slip in its script.
+ * 6. A `run` rebuilds a bounded job whose steps were edited, so that all of its results come from the same code.
  */
 import { type Fault, fault, warning, warningLine } from '../../core/index.ts';
 import { isResting } from '../../leader/index.ts';
 import { isFollowed } from '../results/open-results.ts';
+import { hasSteps } from '../runs/row-holders.ts';
 import type { Permissions } from './command.ts';
 import { decideRebuild } from './decide-rebuild.ts';
 import { decideStart } from './decide-start.ts';
 import type { EarlierJob, Facts, Role, ScriptFacts } from './facts.ts';
-import { judgeOldRows } from './old-rows.ts';
-import { type Decision, refuse } from './plan.ts';
+import { haveChanged, judgeOldRows } from './old-rows.ts';
+import { type ContinuePlan, type Decision, refuse } from './plan.ts';
 import { RUN_AGAIN, refusedEdit, restartNeeds } from './remedies.ts';
 import { replacingSinks } from './replaced-rows.ts';
 
@@ -56,9 +58,25 @@ export function decideEdit(facts: Facts, permissions: Permissions, earlier: Earl
 
   const inPlace = decideInPlace(facts, permissions, earlier);
   if (inPlace.kind === 'start-over') return decideStart(facts, permissions, START_OVER);
+  if (inPlace.kind === 'continue' && mixesResults(scripts, permissions, earlier, inPlace)) {
+    const change = `${haveChanged(scripts.mixed ?? [])}, and the job has rows that the old code made`;
+    return decideRebuild(facts, permissions, { kind: 'steps', change });
+  }
   if (inPlace.kind !== 'misfit') return inPlace;
   if (!mayGetVersion) return refuse(inPlace.misfit);
   return decideVersionForMisfit(facts, permissions, earlier, inPlace.misfit);
+}
+
+/** Whether continuing would add the results of edited steps to those of the old ones, without the user's consent (6). */
+function mixesResults(
+  { mixed, hasMadeNothing }: ScriptFacts,
+  { keepState, dropState }: Permissions,
+  { plan, isDraining }: EarlierJob,
+  { code }: ContinuePlan,
+): boolean {
+  if (mixed === undefined || hasMadeNothing) return false;
+  if (keepState || dropState !== undefined || isDraining) return false;
+  return hasSteps(plan.spec) || hasSteps(code?.spec ?? plan.spec);
 }
 
 /** Starts a new version for an edit that does not fit, or refuses it with the best remedy (1). */

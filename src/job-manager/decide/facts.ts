@@ -97,6 +97,8 @@ export interface ScriptFacts {
   readonly judged: Version;
   /** The scripts and files that differ from those that the job last ran. */
   readonly edited: readonly string[];
+  /** Those of them that a `run` would mix with the earlier code in the results of one bounded input. Absent if none. */
+  readonly mixed?: readonly string[];
   /** The job's results no longer fit its code or its savepoint, and it waits to be rebuilt. */
   readonly isOutdated: boolean;
   /** No stage has results or state. */

@@ -75,8 +75,11 @@ function hasStateAfterSteps(spec: JobSpec): boolean {
 
 function describeChange(edited: Edit['edited'], holder: string): string {
   if (edited === null) return `the savepoint does not say which steps made the rows of ${holder}`;
-  const changed = `${edited.join(', ')} ${edited.length === 1 ? 'has' : 'have'} changed`;
-  return `${changed}, and ${holder} holds rows that the old steps made`;
+  return `${haveChanged(edited)}, and ${holder} holds rows that the old steps made`;
+}
+
+export function haveChanged(files: readonly string[]): string {
+  return `${files.join(', ')} ${files.length === 1 ? 'has' : 'have'} changed`;
 }
 
 /** Why `plan` cannot be rebuilt. Its sources are contacted only if nothing else stands in the way, since they may be down. */

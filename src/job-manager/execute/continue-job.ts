@@ -15,18 +15,13 @@ import type { ContinuePlan } from '../decide/plan.ts';
 import { adoptPackage, removePackage } from '../package/job-package.ts';
 import { notesOnGrowth } from '../resume/source-changes.ts';
 import { resumePoints } from '../runs/resume-points.ts';
-import {
-  isOutdated,
-  noteOnScripts,
-  recordScripts,
-  replaceScripts,
-} from '../runs/script-versions.ts';
+import { isOutdated, recordScripts } from '../runs/script-versions.ts';
 import { storeGapChoice } from '../stored/gap-choice.ts';
 import { storeFreshness } from '../stored/job-freshness.ts';
 import { applyUpdate } from '../update/code-update.ts';
 import { loadState } from '../update/from-now.ts';
 import { admitCode } from '../update/loaded-code.ts';
-import { reloadChangedTables, reloadsByItself } from '../update/reload-tables.ts';
+import { findChangedTables, reloadsByItself, reloadTables } from '../update/reload-tables.ts';
 import { afterDraining } from '../update/stranded-records.ts';
 import type { ExecuteOptions } from './options.ts';
 import { forgetOthers } from './start-job.ts';
@@ -38,11 +33,21 @@ export async function continueJob(
 ): Promise<Submitted> {
   const { fs, known, leader } = options;
   const { view, plan: stored, atWork } = present(facts.earlier, 'a continued job exists');
-  const { judged } = present(facts.scripts, 'its scripts have been compared');
+  const { judged, edited, hasMadeNothing } = present(
+    facts.scripts,
+    'its scripts have been compared',
+  );
   const { verb, id, manifest } = command;
   const { job } = view;
   const isAtRest = isResting(view.state);
   const scripts = { spec: stored.spec, manifest, judged };
+  // This may refuse the command, so it comes first. New code reloads all tables anyway.
+  const reloads =
+    verb === 'run' ? isAtRest : verb === 'retry' && (isAtRest || reloadsByItself(stored.spec));
+  const changedTables =
+    reloads && plan.code === null
+      ? await findChangedTables(options, stored, known.record(job), command)
+      : [];
   // A `run` that only attaches to a running job has no use for the files that it has uploaded.
   if (manifest !== undefined && verb !== 'update') {
     if (isAtRest || verb === 'retry') await adoptPackage(fs, job, { from: id, manifest });
@@ -71,20 +76,20 @@ export async function continueJob(
   ];
 
   if (verb === 'run') {
-    const note = isAtRest ? await noteOnScripts(fs, stored, scripts) : null;
-    const resumed = await resume(options, facts, note === null ? notes : [...notes, note]);
+    if (isAtRest) await recordScripts(fs, job, scripts);
+    if (isAtRest && edited.length > 0 && !hasMadeNothing)
+      notes.push(`the edit of ${edited.join(', ')} applies to the rest of the input`);
+    const resumed = await resume(options, facts, notes, changedTables);
     return { ...resumed, ...(plan.obstacle !== undefined && { obstacle: plan.obstacle }) };
   }
   if (verb === 'retry') {
     await admitCode(fs, stored, judged);
     // Otherwise the next run would rebuild the rows that the user has chosen to keep.
     if (command.keepState) await recordScripts(fs, job, scripts);
-    if (isAtRest || reloadsByItself(stored.spec))
-      notes.push(...(await reloadChangedTables(options, known.planOf(job), known.record(job))));
+    notes.push(...(await reloadTables(options, job, changedTables)));
   } else {
     const awaitsRebuild = plan.code === null ? await isOutdated(fs, job) : plan.isRebuiltNext;
-    const record = command.fromNow ? replaceScripts : recordScripts;
-    if (!awaitsRebuild) await record(fs, job, { ...scripts, spec: known.planOf(job).spec });
+    if (!awaitsRebuild) await recordScripts(fs, job, { ...scripts, spec: known.planOf(job).spec });
     if (atWork !== null && isAtRest) await leader.resume(job); // only its version was running
   }
   return { kind: 'resumed', job, from: [], atWork: !isAtRest, notes };
@@ -95,6 +100,7 @@ async function resume(
   options: ExecuteOptions,
   { earlier }: Facts,
   codeNotes: readonly string[],
+  changedTables: readonly string[],
 ): Promise<Extract<Submitted, { kind: 'resumed' }>> {
   const { fs, known, leader, letters } = options;
   const { view, plan } = present(earlier, 'a resumed job exists');
@@ -103,8 +109,7 @@ async function resume(
   const notes = [...(await notesOnGrowth(fs, plan)), ...codeNotes];
   if (!atWork && known.record(job).draining)
     notes.push(`${name} was being stopped, so it reads no more input, and then ends`);
-  else if (!atWork)
-    notes.push(...(await reloadChangedTables(options, known.planOf(job), known.record(job))));
+  notes.push(...(await reloadTables(options, job, changedTables)));
   const from = await resumePoints(fs, plan, known.record(job).tasks);
   const hasResumedForRetry = !atWork && (await letters.complete(job));
   if (view.state === 'stopping') await leader.stop(job, 'drain');

@@ -9,18 +9,21 @@
  * instead.
  */
 import { fault, isFault, present } from '../../core/index.ts';
-import type { JobPlan, JobSpec, SourceSpec } from '../../job/index.ts';
+import { type JobPlan, type JobSpec, readsNewFiles, type SourceSpec } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
+import { isScheduledLoad } from '../accept/continued-sources.ts';
 import type { Command } from '../decide/command.ts';
 import type { EarlierJob, Facts, Fit, ScriptFacts } from '../decide/facts.ts';
 import { checkMended, checkOperators } from '../package/check-operators.ts';
 import { checkClient } from '../package/client-versions.ts';
 import { changedSetting, mayChange } from '../resolve/changed-settings.ts';
 import { checkSources } from '../resolve/checks.ts';
+import { isFollowed } from '../results/open-results.ts';
 import { refuseDeletedOutput } from '../resume/deleted-output.ts';
 import { hasFailedOnEmptySource, hasLostSource } from '../resume/source-changes.ts';
 import {
   currentVersion,
+  editedCode,
   editedScripts,
   hasMadeNothing,
   isOutdated,
@@ -37,7 +40,7 @@ import {
 import { checkKeepsWriters } from '../update/edited-writers.ts';
 import { type FromNowEdit, inspectFromNow } from '../update/from-now.ts';
 import { readWritten } from '../update/written-job.ts';
-import { isHalfSwitched, switchProgress } from '../versions/switch-progress.ts';
+import { switchProgress, unswitchedTables } from '../versions/switch-progress.ts';
 import { withStrangers } from './moves.ts';
 import type { InspectOptions } from './options.ts';
 import { stageUploadedFiles } from './staged-files.ts';
@@ -51,9 +54,10 @@ const MISFITS = [
 
 export async function inspectScripts(
   { fs, known }: InspectOptions,
-  { verb, manifest, client }: Command,
+  command: Command,
   { view, plan, hasOtherSchema }: EarlierJob,
 ): Promise<ScriptFacts> {
+  const { verb, manifest, client } = command;
   const { id, spec } = plan;
   if (verb === 'run') checkClient(client, spec);
   const judged = await currentVersion(fs, id, { spec, manifest });
@@ -62,16 +66,29 @@ export async function inspectScripts(
   );
   const mayStartOver = verb === 'run' && spec.savepoint === undefined;
   const edited = await editedScripts(fs, id, { spec, manifest, judged });
+  const mayMix = verb === 'run' && isResting(view.state) && isSelfContained(plan);
+  const mixed = mayMix ? await editedCode(fs, id, { spec, manifest, judged }, command.id) : [];
   return {
     judged,
+    ...(mixed.length > 0 && { mixed }),
     edited: hasOtherSchema ? [...edited, 'the schema file'] : edited,
     isOutdated: await isOutdated(fs, id),
     hasMadeNothing: await hasMadeNothing(fs, plan),
     hasLostSource: mayStartOver && (await hasLostSource(fs, view, plan)),
     hasFailedOnEmptySource: mayStartOver && (await hasFailedOnEmptySource(fs, view, plan)),
     mayHaveLostTable: progress.some((switched) => switched !== 'none'),
-    isHalfSwitched: await isHalfSwitched(fs, plan),
+    isHalfSwitched: (await unswitchedTables(fs, plan)).length > 0,
   };
+}
+
+/**
+ * Whether the job's results are those of one input and one code. A followed job, a scheduled load and a restored
+ * job instead continue earlier results, with whichever code they have at the time.
+ */
+function isSelfContained(plan: JobPlan): boolean {
+  const { spec } = plan;
+  const isLoad = readsNewFiles(spec) || isScheduledLoad(plan);
+  return !isFollowed(plan) && !isLoad && spec.savepoint === undefined;
 }
 
 /** Loads the code, and plans it against the stored stages. */
@@ -97,7 +114,7 @@ export async function inspectEdit(
 /** Loads the stored state into the new code. */
 export async function inspectState(
   options: InspectOptions,
-  { verb, dropState }: Command,
+  { verb, dropState, keepState }: Command,
   { earlier, edit }: Facts,
 ): Promise<Fit<CheckedCode | null>> {
   const { plan } = present(earlier, 'a state has a job');
@@ -105,7 +122,7 @@ export async function inspectState(
   const planned = edit?.kind === 'fits' && verb !== 'retry' ? edit.code : null;
   if (verb === 'run') await refuseDeletedOutput(options.fs, plan, record);
   if (planned === null) return { kind: 'fits', code: null };
-  return fitOf(checkUpdate(options, record, { planned, dropState }));
+  return fitOf(checkUpdate(options, record, { planned, dropState, keepState }));
 }
 
 /** What `--from-now` would do. A command without that flag asks only for advice, and must not fail for it. */
@@ -208,5 +225,5 @@ async function codeOfRetry(
   const fit = await fitOf(planCode(options, staged, newCode));
   if (fit.kind === 'misfit' && fit.misfit.code !== 'UPDATE_UNSUPPORTED') return fit;
   const { spec } = fit.kind === 'fits' ? fit.code : plan; // a retry ignores other sources and sinks
-  return { kind: 'fits', code: { spec, written: null, hasOtherSettings: false, notes: [] } };
+  return { kind: 'fits', code: { spec, written: null, hasOtherSettings: false } };
 }

@@ -24,7 +24,6 @@ import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   addToRanges,
   cleanedFileName,
-  countLetters,
   type DeadLetterLine,
   deadLettersFileName,
   decodeJobSpec,
@@ -120,11 +119,6 @@ export class LetterRetry {
       if (this.#record(job).state === 'suspended') await this.complete(job);
       await this.#options.leader.stop(job, 'drain');
     });
-  }
-
-  /** How many dead letters of `job` were neither retried nor dismissed. */
-  async countOpen(job: string): Promise<number> {
-    return (await countLetters(this.#options.fs, job)).own;
   }
 
   async #take(request: LetterRequest): Promise<Retried> {

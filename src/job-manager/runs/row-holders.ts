@@ -27,6 +27,17 @@ import {
 /** Steps that pass on the records of their inputs, without any function that makes a row. */
 const NEUTRAL_KINDS = ['sql', 'timed', 'union', 'late'];
 
+/** Whether anything but queries makes the job's results. An edited query is judged by its plan instead. */
+export function hasSteps(spec: JobSpec): boolean {
+  const plainKinds = [...NEUTRAL_KINDS, 'source', 'output', 'sink'];
+  return (
+    !isQueryJob(spec) &&
+    spec.stages.some(
+      ({ part }) => part?.details?.some(({ kind }) => !plainKinds.includes(kind)) ?? true,
+    )
+  );
+}
+
 /** The URLs or paths of the sinks that get the results of a changing query through steps. */
 export function sinksAfterSteps(spec: JobSpec): string[] {
   return sinksOf({ id: '', spec })

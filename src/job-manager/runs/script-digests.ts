@@ -11,10 +11,10 @@ import { readFile, stat } from 'node:fs/promises';
 import { relative, resolve } from 'node:path';
 import type { PackageManifest } from '../../api/index.ts';
 import { textWithoutAccess } from '../../connectors/index.ts';
-import type { FileSystem } from '../../hydfs/index.ts';
+import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import { type JobSpec, namesPlugin, sinkSpecs, writtenStage } from '../../job/index.ts';
 import { importedModules, namedEntries } from '../../operator/index.ts';
-import { packagedBytes, sha256Of } from '../package/job-package.ts';
+import { packagedBytes, packagedName, sha256Of } from '../package/job-package.ts';
 import { ownConnectorFiles } from '../package/own-connectors.ts';
 import { scriptOf, streamsOf } from '../package/package-files.ts';
 import { ARCHIVE } from '../package/project-archive.ts';
@@ -89,7 +89,9 @@ async function* scriptsOf(
 ): AsyncGenerator<Uint8Array> {
   const uploaded = Object.values(manifest?.scripts ?? {});
   for (const file of manifest?.files ?? []) {
-    if (uploaded.includes(file.path) && file.bytes <= SCRIPT_BYTES_MAX)
+    if (!uploaded.includes(file.path) || file.bytes > SCRIPT_BYTES_MAX) continue;
+    // A command does not upload a script that its job has already.
+    if ((await lengthOf(fs, packagedName(job, file.sha256))) !== null)
       yield await packagedBytes(fs, job, file);
   }
   if (spec.names !== 'local') return;

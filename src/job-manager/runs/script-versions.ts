@@ -10,27 +10,22 @@
  * Each line of a third, `jobs/<id>/unaddressed`, is a result of `unaddressedDigests`.
  *
  * V1  A version is added when a job resumes with scripts that differ from the last version.
- * V2  While the job has no output, a new version replaces the earlier ones. Users often fix a script
- *     that did not start, and that needs no warning.
- * V3  Jobs of older releases have no history, and get no warning.
+ * V2  Only the last version counts. An edit of a bounded job rebuilds it, and any other applies to later records.
+ * V3  Jobs of older releases have no history, so they never count as edited.
  * V4  While an edited job awaits its rebuild, its last version matches no scripts, so the job always
  *     counts as edited.
  * V5  The first digest of a module in `loaded` counts as part of every version that lacks that module.
- * V6  An edit from now on replaces the earlier versions too, because the user has chosen to keep their results.
- * V7  Scripts that differ only in the addresses and credentials of their URLs give the same results, so they get no warning.
+ * V6  Scripts that differ only in the addresses and credentials of their URLs give the same results.
  */
 
 import { normalize } from 'node:path';
 import { hasMovableEndpoints } from '../../connectors/index.ts';
-import { unlistedWarning, warningLine } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   canonicalJson,
-  isUpsert,
   type JobPlan,
   jsonLines,
   scriptsFileName,
-  sinkSpecs,
   walFileName,
 } from '../../job/index.ts';
 import { hasResults } from '../results/markers.ts';
@@ -44,8 +39,6 @@ import {
 
 /** Stands in for a digest, and matches no file (V4). */
 const OUTDATED = 'outdated';
-/** A key that is no path. It marks a version that replaces all earlier ones, in one atomic append (V2). */
-const REPLACES_EARLIER = '';
 
 /** Records the scripts with which the new job `job` starts. This is idempotent. */
 export async function storeScripts(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
@@ -54,87 +47,63 @@ export async function storeScripts(fs: FileSystem, job: string, files: JobFiles)
   await recordUnaddressed(fs, job, files);
 }
 
-/**
- * Records the scripts with which a job resumes.
- * @returns a warning if other scripts have produced some of its results, otherwise null
- */
-export async function noteOnScripts(
-  fs: FileSystem,
-  plan: JobPlan,
-  files: JobFiles,
-): Promise<string | null> {
-  const before = await readVersions(fs, plan.id);
-  const version = await currentVersion(fs, plan.id, files);
-  if (changedScripts(before, version).length === 0) return null;
-  const unaddressed = await recordUnaddressed(fs, plan.id, files);
-  if (await hasMadeNothing(fs, plan)) {
-    await appendVersion(fs, scriptsFileName(plan.id), { ...version, [REPLACES_EARLIER]: 'first' });
-    return null;
-  }
-  await recordScripts(fs, plan.id, files);
-  const changed = changedScripts(before.map(unaddressed), unaddressed(version));
-  if (changed.length === 0) return null;
-  const have = changed.length === 1 ? 'has' : 'have';
-  const names = changed.map(normalize).join(', ');
-  const advice = restartAdvice(plan);
-  return warningLine(
-    unlistedWarning(
-      `${names} ${have} changed since this job started, so the results so far come from the old version${advice}`,
-    ),
-  );
-}
-
-/** Records the present scripts without their addresses. Returns what gives any version such digests (V7). */
-async function recordUnaddressed(
-  fs: FileSystem,
-  job: string,
-  files: JobFiles,
-): Promise<(version: Version) => Version> {
-  if (!hasMovableEndpoints(files.spec)) return (version) => version;
-  const name = `jobs/${job}/unaddressed`;
-  const stored: Version = Object.assign({}, ...(await readVersionsIn(fs, name)));
+/** Records the present scripts without their addresses, for `editedCode`. */
+async function recordUnaddressed(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
+  if (!hasMovableEndpoints(files.spec)) return;
+  const stored = await readUnaddressed(fs, job);
   const present = await unaddressedDigests(fs, job, files);
   if (Object.keys(present).some((digest) => !(digest in stored)))
-    await appendVersion(fs, name, present);
-  const digests = { ...stored, ...present };
-  return (version) =>
-    Object.fromEntries(Object.entries(version).map(([file, own]) => [file, digests[own] ?? own]));
+    await appendVersion(fs, unaddressedFileName(job), present);
 }
 
-/** Recommends `--restart`, unless that would duplicate results. */
-function restartAdvice(plan: JobPlan): string {
-  const appendsExternally = sinkSpecs(plan.spec).some((sink) => sink.connector && !isUpsert(sink));
-  if (appendsExternally) return '';
-  const isFollowed = plan.spec.sources.some(({ follow }) => follow);
-  return `; use --restart to recompute them${isFollowed ? ' from the input that is left' : ''}`;
+async function readUnaddressed(fs: FileSystem, job: string): Promise<Version> {
+  return Object.assign({}, ...(await readVersionsIn(fs, unaddressedFileName(job))));
 }
 
-/** The scripts that differ from those that the job last ran. */
+function unaddressedFileName(job: string): string {
+  return `jobs/${job}/unaddressed`;
+}
+
+/** The scripts and dependencies that differ from those that the job last ran. */
 export async function editedScripts(
   fs: FileSystem,
   job: string,
   files: JobFiles,
 ): Promise<string[]> {
-  const last = (await readVersions(fs, job)).slice(-1);
+  const last = (await lastScripts(fs, job)) ?? {};
   return changedScripts(last, await currentVersion(fs, job, files)).map(normalize);
+}
+
+/**
+ * Those of `editedScripts` that may give other results (V6).
+ * @param filesOf the id under which the files of a cluster job have been uploaded
+ */
+export async function editedCode(
+  fs: FileSystem,
+  job: string,
+  files: JobFiles,
+  filesOf = job,
+): Promise<string[]> {
+  const last = (await lastScripts(fs, job)) ?? {};
+  const version = await currentVersion(fs, job, files);
+  const edited = changedScripts(last, version);
+  if (edited.length === 0 || !hasMovableEndpoints(files.spec)) return edited.map(normalize);
+  const unaddressed = {
+    ...(await readUnaddressed(fs, job)),
+    ...(await unaddressedDigests(fs, filesOf, files)),
+  };
+  const essence = (digest: string): string => unaddressed[digest] ?? digest;
+  return edited.filter((file) => essence(last[file]) !== essence(version[file])).map(normalize);
 }
 
 /** Adds a version when the job resumes with scripts that differ from the last version's (V1). */
 export async function recordScripts(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
-  const before = await readVersions(fs, job);
+  const last = await lastScripts(fs, job);
+  if (last === undefined) return; // a job of an older release gets no history (V3)
   const version = await currentVersion(fs, job, files);
-  if (before.length === 0) return; // a job of an older release gets no history (V3)
-  if (canonicalJson(before.at(-1)) === canonicalJson(version)) return;
+  if (canonicalJson(last) === canonicalJson(version)) return;
   await recordUnaddressed(fs, job, files);
   await appendVersion(fs, scriptsFileName(job), version);
-}
-
-/** Records the scripts of an edit from now on, after which earlier versions need no warning (V6). */
-export async function replaceScripts(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
-  if ((await readVersions(fs, job)).length === 0) return; // a job of an older release gets no history (V3)
-  const version = await currentVersion(fs, job, files);
-  await recordUnaddressed(fs, job, files);
-  await appendVersion(fs, scriptsFileName(job), { ...version, [REPLACES_EARLIER]: 'first' });
 }
 
 /** Makes any scripts count as edited, so that the job is rebuilt when it resumes (V4). */
@@ -149,20 +118,11 @@ export async function isOutdated(fs: FileSystem, job: string): Promise<boolean> 
 }
 
 export async function lastScripts(fs: FileSystem, job: string): Promise<Version | undefined> {
-  return (await readVersions(fs, job)).at(-1);
-}
-
-/** The job's history, oldest first, without the versions that were replaced (V2). */
-async function readVersions(fs: FileSystem, job: string): Promise<Version[]> {
-  const loaded = await readLoaded(fs, job);
-  let versions: Version[] = [];
-  for (const line of await readVersionsIn(fs, scriptsFileName(job))) {
-    const { [REPLACES_EARLIER]: replacesEarlier, ...version } = line;
-    if (replacesEarlier !== undefined) versions = [];
-    // A loaded module belongs to each version that does not name it (V5).
-    versions.push({ ...loaded, ...version });
-  }
-  return versions;
+  const last = (await readVersionsIn(fs, scriptsFileName(job))).at(-1);
+  if (last === undefined) return undefined;
+  const { '': _mark, ...version } = last; // a stored line may have this key, which is no path
+  // A loaded module belongs to each version that does not name it (V5).
+  return { ...(await readLoaded(fs, job)), ...version };
 }
 
 /** Records modules that no `import` line shows. Each counts as it was first loaded (V5). */
@@ -199,10 +159,10 @@ export async function readVersionsIn(fs: FileSystem, name: string): Promise<Vers
   return versions;
 }
 
-/** The files of `version` that had another digest in any of the versions `before`. */
-export function changedScripts(before: readonly Version[], version: Version): string[] {
-  return Object.keys(version).filter((file) =>
-    before.some((earlier) => earlier[file] !== undefined && earlier[file] !== version[file]),
+/** The files of `version` that had another digest `before`. */
+export function changedScripts(before: Version, version: Version): string[] {
+  return Object.keys(version).filter(
+    (file) => before[file] !== undefined && before[file] !== version[file],
   );
 }
 

@@ -2,8 +2,8 @@
  * Starts a new job from a savepoint. Everything is copied to the new job's own files before it is submitted, so its
  * tasks recover as after any crash, and nothing is ever restored twice.
  *
- * After its header, a savepoint has three sections: sources, state and results. They are read only once, so
- * `inspect/new-job.ts` calls the public methods in the order in which they appear here.
+ * After its header, a savepoint has four sections: sources, state, results and dead letters. They are read only once,
+ * so `inspect/new-job.ts` calls the public methods in the order in which they appear here.
  *
  * A source's *origin* is the saved source that it continues. Tables of one database may be read by one task. The
  * savepoint then has a single position for them, under the source that is their *reader*.
@@ -20,6 +20,8 @@ import {
 import { closingAfter, Fault, fault, silentLog } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
+  type DeadLetterLine,
+  earlierLettersFileName,
   earlierTableFileName,
   isTable,
   type JobPlan,
@@ -43,6 +45,7 @@ import { KernelPool } from '../../kernels/index.ts';
 import { decodeCbor } from '../../wire/index.ts';
 import { SourceRoutes, seedSource } from '../../worker/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
+import { lackingLetters, storeEarlierLetters } from '../runs/earlier-letters.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { removeFile } from '../stored/job-disk.ts';
 import { checkDropped } from '../update/check-state.ts';
@@ -190,6 +193,8 @@ export class Restore {
       },
     );
     await this.#seedResults(plan);
+    await removeFile(fs, earlierLettersFileName(plan.id));
+    await storeEarlierLetters(fs, plan.id, this.#letters());
     await inheritLoaded(fs, this.#header, plan);
     const { saved } = this;
     const hasQueries = saved.spec.queries !== undefined && spec.queries !== undefined;
@@ -322,6 +327,19 @@ export class Restore {
       const name = fileBySavedSink.get(head.sink);
       if (name !== undefined) await append(fs, plan.id, name, data);
     }
+  }
+
+  /** If the job that stopped at the savepoint is still here, it knows which of them the user has dismissed since. */
+  async *#letters(): AsyncGenerator<DeadLetterLine> {
+    const { fs, known } = this.#options;
+    const { id: savepoint, job, isFinal } = this.#header;
+    const stopped = isFinal ? known.plans().find(({ id }) => id === job) : undefined;
+    if (stopped !== undefined) {
+      for await (const letter of lackingLetters(fs, stopped)) yield { ...letter, savepoint };
+      return;
+    }
+    for await (const { data } of this.#sections.read('letter'))
+      yield { ...JSON.parse(Buffer.from(data).toString()), savepoint };
   }
 
   #notes(): string[] {

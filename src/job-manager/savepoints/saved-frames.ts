@@ -1,6 +1,6 @@
 /**
- * Collects the content of a savepoint: the positions of the sources, the state of the tasks, and a
- * description or the results of each sink. It is read at a consistent *cut*, a moment when no record is
+ * Collects the content of a savepoint: the positions of the sources, the state of the tasks, a description or
+ * the results of each sink, and the open dead letters. It is read at a consistent *cut*, a moment when no record is
  * between two tasks. `obstacle` says which jobs cannot be saved.
  */
 import {
@@ -37,6 +37,7 @@ import { encodeCbor } from '../../wire/index.ts';
 import { arrivedStates, storedState } from '../../worker/index.ts';
 import { publishedName } from '../results/hydfs-file.ts';
 import type { Cut } from '../runs/cut.ts';
+import { lackingLetters } from '../runs/earlier-letters.ts';
 import { changingSinks } from './continued-tables.ts';
 import type { SavedSink, SavepointFrame, SavepointHeader } from './savepoint-file.ts';
 import { fingerprintIfReadable } from './sink-changes.ts';
@@ -149,6 +150,8 @@ export async function* savedFrames(
       kind === 'log' ? outputLog(fs, output) : (await tableOf(fs, output)).pieces({ keyed: true });
     for await (const data of pieces) yield { head: { kind: 'results', sink }, data };
   }
+  for await (const letter of lackingLetters(fs, plan))
+    yield { head: { kind: 'letter' }, data: Buffer.from(JSON.stringify(letter)) };
 }
 
 async function* appendsOf(fs: FileSystem, name: string): AsyncGenerator<Uint8Array> {

@@ -52,6 +52,7 @@ const head = z.discriminatedUnion('kind', [
   z.object({ kind: z.enum(['position', 'inputs', 'request-keys']), source: count }),
   z.object({ kind: z.literal('state'), stage: count, task: count }),
   z.object({ kind: z.literal('results'), sink: count }),
+  z.object({ kind: z.literal('letter') }),
   z.object({ kind: z.literal('end') }),
 ]);
 

@@ -27,18 +27,11 @@ import {
   type Random,
   randomId,
   sleep,
-  unlistedWarning,
   warning,
   warningLine,
 } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
-import {
-  deadLettersFileName,
-  type JobPlan,
-  savepointFileName,
-  sinksOf,
-  storedSpec,
-} from '../../job/index.ts';
+import { type JobPlan, savepointFileName, sinksOf, storedSpec } from '../../job/index.ts';
 import { AT_SAVEPOINT, endedAtSavepoint, isResting, type Leader } from '../../leader/index.ts';
 import type { JobOperators } from '../package/operators.ts';
 import { connectorHost, releaseJob } from '../resolve/external-systems.ts';
@@ -314,7 +307,7 @@ class SavepointWriter {
     }
   }
 
-  /** The answer to the command, with notes on what the savepoint does not contain. */
+  /** The answer to the command, with notes on what the job leaves behind. */
   async #taken(file: string, isFinal: boolean): Promise<TakenSavepoint> {
     const plan = this.#plan;
     const notes = plan.spec.sources.flatMap(
@@ -331,17 +324,6 @@ class SavepointWriter {
     // On a cluster, a job is suspended only if it had failed, or an earlier release has left it so.
     if (plan.spec.names === 'hydfs' && this.#record.state === 'suspended')
       notes.push(warningLine(warning('JOB_STAYS_SUSPENDED', {})));
-    const open = await this.#options.letters.countOpen(plan.id);
-    if (open > 0) {
-      const subject = open === 1 ? '1 dead letter is' : `${open} dead letters are`;
-      notes.push(
-        warningLine(
-          unlistedWarning(
-            `${subject} not in the savepoint; the job's dead letters are removed when another job of its name starts here, so export them with \`rainstorm fs cat ${deadLettersFileName(plan.id)}\``,
-          ),
-        ),
-      );
-    }
     return { job: plan.id, name: plan.spec.name, file, isFinal, notes };
   }
 }

@@ -6,7 +6,7 @@
  */
 
 import { canReread, readInputList } from '../../connectors/index.ts';
-import { fault, unlistedWarning, warningLine } from '../../core/index.ts';
+import { fault } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   inputsFileName,
@@ -99,20 +99,29 @@ export function withLookupTables(spec: JobSpec, streams: Streams): JobSpec {
   return sources.some((source, i) => source !== spec.sources[i]) ? { ...spec, sources } : spec;
 }
 
-/** A warning for each table that an update of the job `stored` to the code of `spec` leaves as it is. */
-export function warningsOfFixedTables(stored: JobSpec, spec: JobSpec, streams: Streams): string[] {
-  return tablesOf(spec, streams).flatMap((table) => {
-    if (stored.sources[table.sources[0]].reload !== undefined) return [];
-    const why =
-      obstacleOf(spec, table) ??
-      (table.isEndless
-        ? 'the job was started without that ability; move it to a new job with a savepoint'
-        : 'a job over bounded input reads it once; start the job with reload= on the join');
-    return warningLine(
-      unlistedWarning(
-        `the lookup table ${nameOf(spec, table)} cannot be reloaded and keeps its rows: ${why}`,
-      ),
-    );
+/** A source of a lookup table that a long-running job has read once, and cannot reload. */
+export interface FixedTable {
+  readonly source: number;
+  /** Why, with the remedy. */
+  readonly obstacle: string;
+}
+
+/**
+ * Those that the job `stored` keeps when it gets the code of `edited`. A bounded job joins all input to one version.
+ * @param origins for each source of `edited`, its number in `stored`, or -1
+ */
+export function fixedTables(
+  stored: JobSpec,
+  edited: { readonly spec: JobSpec; readonly streams: Streams },
+  origins: readonly number[],
+): FixedTable[] {
+  const isFixed = (source: number): boolean =>
+    source >= 0 && stored.sources[source].reload === undefined && !stored.sources[source].follow;
+  const tables = tablesOf(edited.spec, edited.streams).filter(({ isEndless }) => isEndless);
+  return tables.flatMap((table) => {
+    const obstacle = obstacleOf(edited.spec, table) ?? 'the job was started without that ability';
+    const sources = table.sources.map((source) => origins[source]).filter(isFixed);
+    return sources.map((source) => ({ source, obstacle }));
   });
 }
 

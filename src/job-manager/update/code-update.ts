@@ -15,14 +15,7 @@
 import type { UpdateRequest } from '../../api/index.ts';
 import { withoutAccess } from '../../connectors/index.ts';
 import { type ControlLog, type JobRecord, taskKey } from '../../control/index.ts';
-import {
-  failpoint,
-  fault,
-  type Random,
-  silentLog,
-  unlistedWarning,
-  warningLine,
-} from '../../core/index.ts';
+import { failpoint, fault, type Random, silentLog } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   canonicalJson,
@@ -50,13 +43,14 @@ import { connectorHost } from '../resolve/external-systems.ts';
 import type { Version } from '../runs/script-digests.ts';
 import { markOutdated } from '../runs/script-versions.ts';
 import { type DescribeOptions, describeJob, withLetterLimit } from '../streams/describe-job.ts';
-import { warningsOfFixedTables } from '../streams/lookup-tables.ts';
+import { type FixedTable, fixedTables } from '../streams/lookup-tables.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
 import { adoptStagedFiles, type StagedFile, stagedFiles } from './added-endpoints.ts';
 import { type CheckStateOptions, checkDropped, checkState } from './check-state.ts';
 import { codeOf } from './edit-graph.ts';
 import { obstaclesInSinks } from './edited-sinks.ts';
-import { numbersOf, originsOf } from './endpoint-origins.ts';
+import { originsOf } from './endpoint-origins.ts';
+import { checkFixedTables } from './fixed-tables.ts';
 import { admitCode, isStale } from './loaded-code.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
 import { type Replanned, type Replanning, replan, unsupportedChange } from './replan.ts';
@@ -88,12 +82,13 @@ export interface PlannedCode {
   readonly written: WrittenJob | null;
   /** A stage has other arguments or variables, or runs another script. */
   readonly hasOtherSettings: boolean;
-  readonly notes: readonly string[];
+  readonly fixedTables?: readonly FixedTable[];
 }
 
 /** New code that has also loaded the job's state. */
 export interface CheckedCode extends PlannedCode {
   readonly isChecked: true;
+  readonly notes: readonly string[];
   /** The keyed tasks of its query must process their rows first (`stranded-records.ts`). */
   readonly followsOldRows?: boolean;
   /** The files of the sources that it adds. */
@@ -117,12 +112,12 @@ export async function planUpdate(
   const written = nextWritten(stored, before, change);
   if (manifest !== undefined) await adoptPackage(fs, job, { from: id, manifest, code: id });
   const newCode = { code, written, hasSameParsing };
-  const { spec, warnings } = await planCode(options, { id: job, spec: stored }, newCode);
+  const loaded = await planCode(options, { id: job, spec: stored }, newCode);
   return {
-    spec,
+    spec: loaded.spec,
     written: written === before ? null : written,
     hasOtherSettings: hasOtherSettings(before, written),
-    notes: warnings,
+    fixedTables: loaded.fixedTables,
   };
 }
 
@@ -130,13 +125,17 @@ export async function planUpdate(
 export async function checkUpdate(
   options: CodeUpdateOptions,
   record: JobRecord,
-  { planned, dropState = [] }: { readonly planned: PlannedCode } & Pick<CodeChange, 'dropState'>,
+  change: { readonly planned: PlannedCode } & Pick<CodeChange, 'dropState' | 'keepState'>,
 ): Promise<CheckedCode> {
   const { fs } = options;
+  const { planned, dropState = [], keepState = false } = change;
+  const stored = planJob(record.job, decodeJobSpec(record.spec));
+  const fixedNotes = keepState ? [] : await checkFixedTables(fs, stored, planned.fixedTables ?? []);
   const tableNotes = await checkTables(options, planJob(record.job, planned.spec), record);
   const spec = withNextGeneration(planned.spec);
   checkSpec(spec, options.specBytesMax);
-  checkDropped(dropState, decodeJobSpec(record.spec), spec);
+  checkDropped(dropState, stored.spec, spec);
+  if (!keepState) checkKeysAreKnown(spec);
   const plan = planJob(record.job, spec);
   const stateNotes = await notesOnState(fs, plan, dropState);
   const tasks = plan.tasks.filter(
@@ -151,9 +150,17 @@ export async function checkUpdate(
   return {
     ...planned,
     spec,
-    notes: [...stateNotes, ...planned.notes, ...tableNotes],
+    notes: [...stateNotes, ...fixedNotes, ...tableNotes],
     isChecked: true,
   };
+}
+
+/** State without a description of its steps would be kept under whichever keys the new code has. @throws USAGE */
+function checkKeysAreKnown({ stages }: JobSpec): void {
+  const stage = stages.find(({ logsState, part }) => logsState && part === undefined);
+  if (stage === undefined) return;
+  const problem = `the job has not stored the keys and windows of ${stage.name}, so its state may not fit the edit; pass --keep-state if they are unchanged, or start over with \`rainstorm run --restart\``;
+  throw fault('USAGE', { problem });
 }
 
 /** Refuses an edited schema file that the state or a sink cannot take. @throws UPDATE_UNSUPPORTED */
@@ -196,6 +203,7 @@ interface LoadedCode extends Replanned {
   /** The given one, unless there are new sources. */
   readonly written: WrittenJob | null;
   readonly staged: readonly StagedFile[];
+  readonly fixedTables: readonly FixedTable[];
 }
 
 /** Loads the new code, and plans it against the stored stages. @throws UPDATE_UNSUPPORTED, OPERATOR_START_FAILED, ... */
@@ -212,7 +220,7 @@ export async function planCode(
       spec: withCode(stored),
       canLoadState: true,
       misfits: [],
-      warnings: [],
+      fixedTables: [],
       written,
       staged: [],
     };
@@ -240,7 +248,6 @@ export async function planCode(
   if (misfit !== undefined && !edit) throw unsupportedChange(stored, misfit, replanned);
   const { envFrom: _, ...planned } = withLetterLimit(replanned.spec, described.streams);
   const origins = originsOf(stored, described.spec);
-  const sources = numbersOf(origins.sources, stored.sources.length).map((i) => planned.sources[i]);
   const added = writtenOf(described).parsing.filter((_, i) => origins.sources[i] < 0);
   // An interrupted edit may have stored the options of sources that the job never got.
   const allParsing = [...written.parsing.slice(0, stored.sources.length), ...added];
@@ -249,12 +256,7 @@ export async function planCode(
     written: added.length === 0 ? written : { ...written, parsing: allParsing },
     staged: edit ? stagedFiles(edit.id, { id, spec: stored }, origins) : [],
     spec: withCode({ ...planned, baseDir, files, requirements, ...(envFrom && { envFrom }) }),
-    warnings: misfit
-      ? []
-      : [
-          ...replanned.warnings,
-          ...warningsOfFixedTables({ ...stored, sources }, described.spec, described.streams),
-        ],
+    fixedTables: misfit ? [] : fixedTables(stored, described, origins.sources),
   };
 }
 
@@ -309,7 +311,7 @@ async function loadOperators(
 }
 
 /**
- * Tells the user which state is dropped, which is rebuilt by replaying input, and which cannot be checked.
+ * Tells the user which state is dropped, and which is rebuilt by replaying input.
  * @throws USAGE if a replay would bring dropped state back
  */
 async function notesOnState(
@@ -324,18 +326,7 @@ async function notesOnState(
     const replays =
       (isStateful(plan, task.stage) && !logsState) ||
       ((await lengthOf(fs, inputLogFileName(task))) ?? 0) > 0;
-    if (!replays) {
-      if (logsState && part === undefined) {
-        notes.add(
-          warningLine(
-            unlistedWarning(
-              `an earlier release started this job, so a changed key or window in ${name} cannot be detected`,
-            ),
-          ),
-        );
-      }
-      continue;
-    }
+    if (!replays) continue;
     const why = `${name} keeps state in its own variables, which is rebuilt by replaying its input`;
     const step = dropState.find((dropped) => part?.steps.includes(dropped));
     if (step !== undefined)

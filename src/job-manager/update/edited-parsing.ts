@@ -7,21 +7,15 @@ import { type ExaminedJob, judgeRemoval } from './removed-settings.ts';
 import { unappliedSetting, undecidedSettings } from './unrecorded-url.ts';
 import { differingSetting, type WrittenJob, writtenOf } from './written-job.ts';
 
-export interface EditedParsing {
-  /** The change with which the job cannot continue, as a clause; or null. */
-  readonly misfit: string | null;
-  readonly warnings: readonly string[];
-}
-
+/** The change with which the job cannot continue, as a clause; or null. */
 export async function editedParsing(
   storedJob: ExaminedJob,
   job: DescribedJob,
   before: WrittenJob['parsing'],
   origins: Origins,
-): Promise<EditedParsing> {
+): Promise<string | null> {
   const now = writtenOf(job).parsing;
   const hasSchema = job.written.stages.some(({ schema }) => schema !== undefined);
-  const warnings: string[] = [];
   for (const [i, source] of job.spec.sources.entries()) {
     const origin = origins.sources[i];
     if (origin < 0) continue;
@@ -37,14 +31,12 @@ export async function editedParsing(
       const undecided = setting === null ? undecidedSettings(stored, source, reading) : [];
       for (const name of undecided) {
         const removal = await judgeRemoval(storedJob, origin, readAs(source, old, undefined), name);
-        if (removal.kind === 'removed') setting = removal.clause;
-        if (removal.kind === 'unknown') warnings.push(removal.warning);
+        setting = removal ?? setting;
       }
     }
-    if (setting !== null)
-      return { misfit: `${source.file} would be parsed differently (${setting.trim()})`, warnings };
+    if (setting !== null) return `${source.file} would be parsed differently (${setting.trim()})`;
   }
-  return { misfit: null, warnings };
+  return null;
 }
 
 /** The engine reads lines and JSON Lines in the same way. */

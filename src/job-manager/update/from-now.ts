@@ -42,6 +42,7 @@ import {
 } from './code-update.ts';
 import { obstaclesInSinks } from './edited-sinks.ts';
 import { notesOnSteps, obstaclesInRemovedStages, withoutRemovedState } from './edited-steps.ts';
+import { checkFixedTables } from './fixed-tables.ts';
 import {
   graphChanges,
   notesOnDatabases,
@@ -124,6 +125,8 @@ export async function inspectFromNow(
   const { spec } = plan;
   const asWritten = planJob(job, planned.spec);
   const tableNotes = await checkTables(options, asWritten, record, stored.sources.length);
+  const fixedTables = change.keepState ? [] : planned.fixedTables;
+  const fixedNotes = await checkFixedTables(fs, planJob(job, stored), fixedTables);
   checkSpec(spec, options.specBytesMax);
   const edits = await loadState(options, plan, record);
   const parts = edits.flatMap(partsOf);
@@ -141,7 +144,7 @@ export async function inspectFromNow(
   ];
   if (stored.names === 'hydfs' && obstacles.length === 0 && needsNewNodes(stored, spec, edits))
     options.leader.requireFeature('edited-graphs', 'apply this edit with --from-now');
-  const notes = [...notesOnChanges(stored, plan), ...planned.warnings, ...tableNotes];
+  const notes = [...notesOnChanges(stored, plan), ...fixedNotes, ...tableNotes];
   const code: CheckedCode = {
     spec,
     written: planned.written === before ? null : planned.written,

@@ -98,7 +98,7 @@ async function addModules(fs: FileSystem, { id, spec }: JobPlan, byPath: Version
     Object.entries(byPath).map(([path, digest]) => [nameOf(path), digest]),
   );
   await recordLoaded(fs, id, modules);
-  const edited = changedScripts([(await lastScripts(fs, id)) ?? {}], modules);
+  const edited = changedScripts((await lastScripts(fs, id)) ?? {}, modules);
   if (edited.length > 0) throw fault('SCRIPT_EDITED', { scripts: edited.join(', ') });
 }
 
@@ -109,7 +109,7 @@ async function checkCode(fs: FileSystem, { id, spec }: JobPlan): Promise<CodeFil
     lastScripts(fs, id),
   ]);
   const editedSince = (version: Version): string[] =>
-    changedScripts([version], now).filter((name) => isCode(spec, name));
+    changedScripts(version, now).filter((name) => isCode(spec, name));
   const edited = editedSince(recorded);
   if (edited.length > 0 && !(await isOutdated(fs, id))) {
     const admitted = (await readVersionsIn(fs, admittedFileName(id))).at(-1);

@@ -4,13 +4,14 @@
  */
 import { causeOf, checkSource, readTable, type TablePosition } from '../../connectors/index.ts';
 import { type JobRecord, taskKey } from '../../control/index.ts';
-import { fault, isFault, silentLog, unlistedWarning, warningLine } from '../../core/index.ts';
+import { fault, isFault, silentLog } from '../../core/index.ts';
 import type { JobPlan, JobSpec } from '../../job/index.ts';
 import { KernelPool } from '../../kernels/index.ts';
 import type { Leader } from '../../leader/index.ts';
 import { SourceRoutes, sourceProgress } from '../../worker/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import type { ResolveJobOptions } from '../resolve/resolve-job.ts';
+import type { KnownJobs } from '../runs/known-jobs.ts';
 import { hasEnded } from '../stored/job-disk.ts';
 
 /** `spec` with the next generation, if it has tables to reload. */
@@ -41,31 +42,52 @@ export async function checkTables(
 }
 
 /**
- * Makes a job that is about to resume reload its tables if one has changed. If one is unreadable, none is
- * reloaded.
+ * The tables that a job must read again when it resumes. They are reloaded together, so there are none if the job
+ * may continue with the rows of one that is unreadable.
+ * @throws TABLE_OUTDATED
  */
-export async function reloadChangedTables(
-  options: ResolveJobOptions & { readonly leader: Leader },
+export async function findChangedTables(
+  options: ResolveJobOptions,
   plan: JobPlan,
   record: JobRecord,
+  { keepState }: { readonly keepState?: boolean | undefined },
 ): Promise<string[]> {
   if (record.draining || hasEnded(record)) return []; // its sources send nothing more
-  const notes: string[] = [];
+  const changed: string[] = [];
   const { sources, tableGeneration = 0 } = plan.spec;
   for (const index of openTables(plan, record)) {
+    const { file, connector } = sources[index];
     const sent = await sentVersion(options, plan, index);
     if (sent?.generation !== tableGeneration) continue; // its source reads it anyway
     try {
       if ((await currentDigest(options, plan, { index, sent })) === sent.digest) continue;
-      notes.push(`the lookup table ${sources[index].file} is read again`);
     } catch (error) {
       if (!isFault(error, 'TABLE_NOT_RELOADED')) throw error;
-      return [warningLine(unlistedWarning(error.message))];
+      if (keepState || reloadsByItself(plan.spec)) return [];
+      // The source of an external table waits for its server.
+      if (connector === undefined) {
+        const problem = `${error.parameters.reason}; fix the table`;
+        throw fault('TABLE_OUTDATED', { source: file, problem }, error);
+      }
     }
+    changed.push(file);
   }
-  if (notes.length > 0)
-    await options.leader.update(plan.id, withNextGeneration(plan.spec), record.fingerprint);
-  return notes;
+  return changed;
+}
+
+/** Makes the job reload its tables if any has `changed`, and returns notes for the user. */
+export async function reloadTables(
+  { leader, known }: { readonly leader: Leader; readonly known: KnownJobs },
+  job: string,
+  changed: readonly string[],
+): Promise<string[]> {
+  if (changed.length === 0) return [];
+  await leader.update(
+    job,
+    withNextGeneration(known.planOf(job).spec),
+    known.record(job).fingerprint,
+  );
+  return changed.map((file) => `the lookup table ${file} is read again`);
 }
 
 /** Whether a running job would pick up a change to any of its tables without an update. */
@@ -119,7 +141,7 @@ async function currentDigest(
       signal: new AbortController().signal,
       routes: new SourceRoutes(plan, index, []).routes,
       first: 0,
-      hasRows: (sent?.rows ?? 0) > 0,
+      previous: sent,
     });
     return digest;
   } catch (error) {

@@ -6,7 +6,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type ConnectorHost, hasLiteralObject } from '../../connectors/index.ts';
-import { Fault, unlistedWarning, warningLine } from '../../core/index.ts';
+import { Fault, fault } from '../../core/index.ts';
 import { decimalPlace, type SourceSpec } from '../../job/index.ts';
 import { detectCsv } from '../../records/index.ts';
 import { type SampledJob, SourceSample } from '../resolve/source-sample.ts';
@@ -15,22 +15,17 @@ import { withEditedOptions } from './endpoint-options.ts';
 /** A stored job, with access to its sources. */
 export type ExaminedJob = SampledJob & { readonly host: ConnectorHost };
 
-export type Removal =
-  | { readonly kind: 'harmless' }
-  | { readonly kind: 'removed'; readonly clause: string }
-  | { readonly kind: 'unknown'; readonly warning: string };
-
 /**
- * Whether the source `index` would be read differently without the setting `name`. An unreadable source gets a
- * warning, because a refusal would also stop the jobs that never had the setting.
+ * How the source `index` would be read differently without the setting `name`, as a clause; null if it would not.
  * @param edited that source as the edited script reads it, possibly with new credentials
+ * @throws USAGE if the source cannot be examined
  */
 export async function judgeRemoval(
   job: ExaminedJob,
   index: number,
   edited: SourceSpec,
   name: string,
-): Promise<Removal> {
+): Promise<string | null> {
   const stored = withEditedOptions(job.spec.sources[index], edited);
   const current = { ...job, spec: { ...job.spec, sources: job.spec.sources.with(index, stored) } };
   const option = name === 'pattern' ? 'pattern=true' : `decimal=${stored.decimal}`;
@@ -39,16 +34,11 @@ export async function judgeRemoval(
       name === 'pattern'
         ? await hasLiteralObject(current, index, job.host)
         : await detectsOtherDecimals(current, index, edited);
-    if (!isNeeded) return { kind: 'harmless' };
-    return { kind: 'removed', clause: `its URL needs "${option}" to be read as before` };
+    return isNeeded ? `its URL needs "${option}" to be read as before` : null;
   } catch (error) {
     if (!(error instanceof Fault) || error.domain === 'internal') throw error;
-    const warning = warningLine(
-      unlistedWarning(
-        `${stored.file} cannot be examined (${error.code}), so the job keeps reading it as with "${option}"; add that to the URL to confirm it, or use --restart if you have removed it`,
-      ),
-    );
-    return { kind: 'unknown', warning };
+    const problem = `cannot tell whether the edit changes how ${stored.file} is read, because it cannot be examined (${error.code}); add "${option}" to its URL to read it as before, or start over with \`rainstorm run --restart\``;
+    throw fault('USAGE', { problem }, error);
   }
 }
 

@@ -81,7 +81,6 @@ export interface Replanned {
   readonly canLoadState: boolean;
   /** The changes with which the job cannot continue, each as a clause. */
   readonly misfits: readonly string[];
-  readonly warnings: readonly string[];
   /** Whether a savepoint could still move the state of its queries. */
   readonly queriesFit?: boolean;
   /** The misfit concerns only a partitioned query. */
@@ -98,7 +97,6 @@ export async function replan(
     spec: stored,
     canLoadState: false,
     misfits: [misfit],
-    warnings: [],
   });
   const origins = originsOf(stored, job.spec);
   const graphMisfit = changedGraph(stored, job.spec, origins, edit !== undefined);
@@ -106,8 +104,8 @@ export async function replan(
   const decimals = editedDecimals(stored, job, origins);
   if (decimals.misfit !== null && !edit) return unfit(decimals.misfit);
   const examined = { ...access, spec: { ...stored, sources: decimals.sources } };
-  const parsed = parsing && (await editedParsing(examined, job, parsing, origins));
-  if (parsed?.misfit) return unfit(parsed.misfit);
+  const parsingMisfit = parsing && (await editedParsing(examined, job, parsing, origins));
+  if (parsingMisfit) return unfit(parsingMisfit);
   const planned = await planEdited(stored, job, origins, { parsing, clock, edit });
   const queryMisfit = edit ? changedFeeders(stored, planned) : changedQuery(stored, planned);
   if (queryMisfit !== null) return unfit(queryMisfit);
@@ -150,7 +148,6 @@ export async function replan(
     spec,
     canLoadState: true,
     misfits: misfits.filter((misfit) => misfit !== null),
-    warnings: parsed?.warnings ?? [],
   };
 }
 

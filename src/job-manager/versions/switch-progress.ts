@@ -35,12 +35,12 @@ export async function switchedTables(
   return tables;
 }
 
-/** Whether the job is a version that has taken over with only some of its tables. */
-export async function isHalfSwitched(fs: FileSystem, plan: JobPlan): Promise<boolean> {
-  if (plan.spec.replaces === undefined) return false;
+/** If the job is a version that has taken over, the tables that do not have its results yet. */
+export async function unswitchedTables(fs: FileSystem, plan: JobPlan): Promise<string[]> {
+  if (plan.spec.replaces === undefined) return [];
   const tables = sinksOf(plan).filter(({ sink }) => sink.connector);
   const states = await Promise.all(tables.map((output) => readDelivery(fs, output)));
-  return states.some(({ delivered }) => delivered === 0);
+  return tables.filter((_, i) => states[i].delivered === 0).map(({ sink }) => sink.file);
 }
 
 /** The version of `job` that has begun its switch and can still complete it; null if there is none. */

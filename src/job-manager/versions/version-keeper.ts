@@ -13,7 +13,7 @@
  * 5. In a cluster, a followed query that needs wider types gets a new version of the same code. If an update has overtaken
  *    that request, the job is resumed instead.
  * 6. Cancelling cannot undo a transaction that has been sent. So `stop` waits until such a version has switched or
- *    failed, and then stops the job that has the tables. `stop --now` only warns.
+ *    failed, and then stops the job that has the tables. `stop --now` ends the job, and then fails.
  */
 
 import type { PackageManifest } from '../../api/index.ts';
@@ -24,7 +24,6 @@ import {
   type Logger,
   reasonOf,
   type Timer,
-  unlistedWarning,
   type Warning,
   warning,
 } from '../../core/index.ts';
@@ -80,7 +79,8 @@ export interface Widening {
 interface StopTarget {
   readonly view: JobView;
   readonly mode: StopMode;
-  readonly warnings: readonly Warning[];
+  /** The tables to which a discarded version has sent its first transaction. */
+  readonly lostTables: readonly string[];
 }
 
 export class VersionKeeper {
@@ -184,7 +184,7 @@ export class VersionKeeper {
     const { fs, known, leader } = this.#options;
     const found = known.find(job);
     const hasVersion = found.isPending || known.pending(found.job).length > 0;
-    if (!hasVersion) return { view: found, mode, warnings: [] };
+    if (!hasVersion) return { view: found, mode, lostTables: [] };
 
     let awaited: JobView | null = null;
     for (;;) {
@@ -215,22 +215,17 @@ export class VersionKeeper {
     await this.discard(view.job, discarded('its job was stopped'));
     // Draining would switch to a version, and would run the edited scripts of a job that rests.
     const cannotDrain = view.isPending || (wasBuilding && isResting(view.state));
-    return { view, mode: cannotDrain ? 'now' : mode, warnings: await this.#lostTables(view) };
+    return { view, mode: cannotDrain ? 'now' : mode, lostTables: await this.#lostTables(view) };
   }
 
-  /** Warns of each table to which a discarded version of `old` has sent its first transaction. */
-  async #lostTables(old: JobView): Promise<Warning[]> {
+  async #lostTables(old: JobView): Promise<string[]> {
     const { fs, known } = this.#options;
     const urls = new Set<string>();
     for (const { job } of known.pending(old.job)) {
       const { yes = [], maybe = [] } = await switchedTables(fs, known.planOf(job));
       for (const url of [...yes, ...maybe]) urls.add(url);
     }
-    return [...urls].map((url) =>
-      unlistedWarning(
-        `${url} may hold the results of a new version that ended during its switch; run the job again to recompute them`,
-      ),
-    );
+    return [...urls];
   }
 
   /** Suspends a job together with its new version. It needs no turn. */

@@ -364,3 +364,16 @@ serialTest('both methods continue at another address, but not in another databas
   t.deepEqual(await slots(), before);
   await shop.place.done(t, ['stop', 'moving']);
 });
+
+serialTest('a stop waits for a server that is down, and then catches up', async (t) => {
+  const shop = await ViewShop.create(t, server, 'down', LISTS);
+  const running = shop.start(shop.copying(['lists'], '--freshness', '1h'));
+  await shop.untilEqual(running, 'live_lists', 'TABLE lists');
+  await shop.sql('DELETE FROM orders WHERE store = 1');
+  await server.stop();
+  const stopping = shop.place.start(['stop', 'down']);
+  await until(() => /Draining/.test(stopping.stderr()), { what: 'the stop' });
+  await server.start();
+  t.is((await stopping.ended).code, 0);
+  t.deepEqual(await shop.sql('SELECT store FROM live_lists WHERE store = 1'), []);
+});

@@ -109,21 +109,24 @@ serialTest('a stop drains the old job if the database rejects the switch', async
   t.deepEqual(await job.slots(), []);
 });
 
-serialTest('during a switch, savepoint --stop is refused and stop --now warns', async (t) => {
-  const job = await startJob(t, 'cancelled');
-  const update = job.update('sum(n)');
-  await whenCommitWaits();
-  t.regex(
-    outcome(await job.place.run(['savepoint', 'cancelled', 'saved', '--stop'])),
-    /^2 .*a new version is taking over its tables/,
-  );
-  t.regex(
-    outcome(await job.place.run(['stop', 'cancelled', '--now'])),
-    /^0 .*cancelled may hold the results of a new version.*is cancelled/,
-  );
-  t.regex(outcome(await update.ended), /^1 .*during its switch.*possibly switched: \S+cancelled/);
-  t.deepEqual(await job.slots(), []);
-});
+serialTest(
+  'during a switch, savepoint --stop is refused and stop --now exits with 1',
+  async (t) => {
+    const job = await startJob(t, 'cancelled');
+    const update = job.update('sum(n)');
+    await whenCommitWaits();
+    t.regex(
+      outcome(await job.place.run(['savepoint', 'cancelled', 'saved', '--stop'])),
+      /^2 .*a new version is taking over its tables/,
+    );
+    t.regex(
+      outcome(await job.place.run(['stop', 'cancelled', '--now'])),
+      /^1 .*cancelled may hold the results of another version/,
+    );
+    t.regex(outcome(await update.ended), /^1 .*during its switch.*possibly switched: \S+cancelled/);
+    t.deepEqual(await job.slots(), []);
+  },
+);
 
 serialTest('a rebuild takes its table from a version that ended during its switch', async (t) => {
   const job = await startJob(t, 'retaken');

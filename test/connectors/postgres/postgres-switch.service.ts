@@ -63,7 +63,9 @@ serialTest(
       /^1 .*too small.*; switched: sqlite:shop\.db\/t; not switched: \S+picky/,
     );
     t.is((await running.ended).code, 1);
-    t.regex((await job.place.run(['stop', 'q', '--now'])).stderr, /warning: only some outputs/);
+    const stopped = await job.place.run(['stop', 'q', '--now']);
+    t.is(stopped.code, 1);
+    t.regex(stopped.stderr, /picky may hold the results of another version/);
     t.regex(await job.update(old), /^2 .*only some of its tables.*run its command again/);
     job.start();
     await job.shows('DE|26 FR|35');

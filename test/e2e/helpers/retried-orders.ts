@@ -51,8 +51,8 @@ export class RetriedOrders extends Place {
     await until(hasLetter, { what: 'the dead letter' });
   }
 
-  async letters(): Promise<string[]> {
-    return (await this.run(['dlq', 'ls', 'shop'])).stdout.split('\n').slice(0, -1);
+  async letters(...options: string[]): Promise<string[]> {
+    return (await this.run(['dlq', 'ls', 'shop', ...options])).stdout.split('\n').slice(0, -1);
   }
 
   /** The retried order stays pending until `release`. Needs a serial test. */
@@ -104,10 +104,14 @@ export class RetriedOrders extends Place {
   }
 
   /** Continues from the savepoint with order 4, and returns the sorted ids of all results. */
-  async restore(...options: string[]): Promise<number[]> {
-    appendFileSync(this.path('orders.jsonl'), '{"id": 4}\n');
+  restore(...options: string[]): Promise<number[]> {
+    return this.restoreWith(4, ...options);
+  }
+
+  async restoreWith(id: number, ...options: string[]): Promise<number[]> {
+    appendFileSync(this.path('orders.jsonl'), `{"id": ${id}}\n`);
     this.#running = this.start([...this.#words, '--from', 'shop.sp', ...options]);
-    await until(() => this.ids().includes(4), { what: 'order 4' });
+    await until(() => this.ids().includes(id), { what: `order ${id}` });
     return this.ids();
   }
 

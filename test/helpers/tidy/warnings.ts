@@ -23,12 +23,8 @@ export const receivingWarnings: Readonly<Record<string, string>> = {
  * or a refusal.
  */
 export const unlistedWarnings: Readonly<Record<string, readonly string[]>> = {
-  'src/cli/send-update.ts': ['a cluster job joins with the outdated upload of a lookup table'],
   'src/connectors/kafka/sink/sink-schemas.ts': [
     'keys are plain text, although the registry has a schema for them',
-  ],
-  'src/connectors/lookup/reloaded-table.ts': [
-    'lookup() gives null for a field that a reloaded table has lost',
   ],
   'src/connectors/parquet/late-durations.ts': ['durations of a later file become bare integers'],
   'src/connectors/parquet/output-schema.ts': ['a misspelled column of a Parquet file is all null'],
@@ -38,9 +34,6 @@ export const unlistedWarnings: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/connectors/paths/bookkeeping.ts': [
     'a file that other readers skip as bookkeeping is read as data',
-  ],
-  'src/connectors/postgres/refresh/refresh-source.ts': [
-    'tables lack the last changes after a stop that succeeds',
   ],
   'src/connectors/results/result-encoder.ts': [
     'multi-line text of the line protocol reaches a CSV file as a JSON string',
@@ -52,32 +45,8 @@ export const unlistedWarnings: Readonly<Record<string, readonly string[]>> = {
   'src/job-manager/decide/table-shapes.ts': [
     'a table keeps an outdated column or type, because a view uses it',
   ],
-  'src/job-manager/job-manager.ts': [
-    'after `stop --now` during a switch, outputs are of different versions',
-  ],
   'src/job-manager/resolve/source-types.ts': [
     'bytes and durations become base64 text and integers in a new column',
-  ],
-  'src/job-manager/runs/script-versions.ts': [
-    'an output mixes the results of two versions of a script',
-  ],
-  'src/job-manager/savepoints/take-savepoint.ts': [
-    'a restored job lacks the dead letters of the saved one',
-  ],
-  'src/job-manager/streams/lookup-tables.ts': [
-    'an updated job joins with the outdated rows of a lookup table',
-  ],
-  'src/job-manager/update/code-update.ts': [
-    'the state of an old job is kept although its key may have changed',
-  ],
-  'src/job-manager/update/reload-tables.ts': [
-    'a resumed job joins with outdated rows if its table is unreadable',
-  ],
-  'src/job-manager/update/removed-settings.ts': [
-    'the removal of an option is ignored if the source is unreadable',
-  ],
-  'src/job-manager/versions/version-keeper.ts': [
-    'a table keeps the results of a version that was discarded',
   ],
   'src/job/sink-feeds.ts': ['dates, decimals and bytes lose their types in a shared sink'],
 };

@@ -5,10 +5,9 @@
  * Being a source gives the cycle a node, an epoch and retries after an outage. It keeps no position,
  * because each start refreshes every view whole.
  */
-import { reasonOf, sleep, unlistedWarning } from '../../../core/index.ts';
+import { reasonOf, sleep } from '../../../core/index.ts';
 import { namedFreshness, readFreshness } from '../../../job/index.ts';
 import { type Publication, Refresher } from '../../../views/index.ts';
-import { asRetryable } from '../../external/errors.ts';
 import { routeLines } from '../../external/route-lines.ts';
 import { joinRecords, type Source, type SourceStep, type TableRecords } from '../../source.ts';
 import { Connection } from '../client/connection.ts';
@@ -119,17 +118,9 @@ export class RefreshSource implements Source {
     return { ...joinRecords(tables), tables };
   }
 
-  /** Brings the tables up to the time of a stop. An outage does not keep the job from stopping. */
+  /** Brings the tables up to the time of a stop. */
   async finish(): Promise<void> {
-    try {
-      await Promise.race([this.#running, this.#refresher.catchUp()]);
-    } catch (error) {
-      if (this.#closed.signal.aborted || asRetryable(error) === null) throw error;
-      const message = unlistedWarning(
-        `the last refresh before the stop has failed, so tables may lack the latest changes: ${reasonOf(error)}`,
-      );
-      await this.#members[0].task.warn?.({ topic: message, message });
-    }
+    await Promise.race([this.#running, this.#refresher.catchUp()]);
   }
 
   async confirm(): Promise<void> {}

@@ -68,6 +68,8 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
 
   open: (context, task, others = []) => RefreshSource.open([{ context, task }, ...others]),
 
+  mustFinish: true,
+
   /** Its replication slot is temporary, and ends with its session. */
   async release(context) {
     const connection = await Connection.open(context);

@@ -1,6 +1,6 @@
 /**
- * A run that does not read the failed records of those before it, as with `again: new-files`, stores their dead
- * letters. They are kept apart from its own, which its tasks count and can retry.
+ * A run that does not read the failed records of those before it, as with `again: new-files` or a savepoint,
+ * stores their dead letters. They are kept apart from its own, which its tasks count and can retry.
  */
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
@@ -32,6 +32,43 @@ export async function inheritLetters(
   id: string,
   inheritance: Inheritance,
 ): Promise<void> {
+  await storeEarlierLetters(fs, id, inheritedLetters(fs, id, inheritance));
+}
+
+async function* inheritedLetters(
+  fs: FileSystem,
+  id: string,
+  inheritance: Inheritance,
+): AsyncGenerator<DeadLetterLine> {
+  const contentOf = ({ savepoint: _, ...letter }: DeadLetterLine): string => JSON.stringify(letter);
+  const restored = new Set<string>();
+  for await (const letter of earlierLetters(fs, id)) {
+    if (letter.savepoint !== undefined) restored.add(contentOf(letter));
+  }
+  for await (const letter of openLetters(fs, inheritance)) {
+    const record = letter.source ?? letter.id;
+    if (inheritance.reread?.has(record.slice(0, record.lastIndexOf(':')))) continue;
+    if (!restored.has(contentOf(letter))) yield letter;
+  }
+}
+
+/** The open letters that the results of a job lack: its own, and those of the savepoint that it has started from. */
+export async function* lackingLetters(
+  fs: FileSystem,
+  job: JobPlan,
+): AsyncGenerator<DeadLetterLine> {
+  const { savepoint } = job.spec;
+  for await (const letter of earlierLetters(fs, job.id)) {
+    if (savepoint !== undefined && letter.savepoint === savepoint.id) yield letter;
+  }
+  yield* openLetters(fs, { previous: job, withOwn: true, withEarlier: false });
+}
+
+export async function storeEarlierLetters(
+  fs: FileSystem,
+  id: string,
+  letters: AsyncIterable<DeadLetterLine>,
+): Promise<void> {
   // Each part of the file has a writer of its own, because a writer numbers its appends.
   const writerName = `submit-${(await lengthOf(fs, earlierLettersFileName(id))) ?? 0}`;
   let seq = 0;
@@ -43,9 +80,7 @@ export async function inheritLetters(
     await writer.append({ seq, parts: [Buffer.from(text)] });
     text = '';
   };
-  for await (const letter of openLetters(fs, inheritance)) {
-    const record = letter.source ?? letter.id;
-    if (inheritance.reread?.has(record.slice(0, record.lastIndexOf(':')))) continue;
+  for await (const letter of letters) {
     text += `${JSON.stringify(letter)}\n`;
     if (text.length >= APPEND_CHARS) await flush();
   }
@@ -62,7 +97,7 @@ async function* openLetters(
   fs: FileSystem,
   { previous: { id, spec }, withOwn, withEarlier = true }: Inheritance,
 ): AsyncGenerator<DeadLetterLine> {
-  if (withEarlier) yield* readDeadLetters(readIfPresent(fs, earlierLettersFileName(id)));
+  if (withEarlier) yield* earlierLetters(fs, id);
   if (!withOwn) return;
   const isOpen = await openLetterFilter(fs, id);
   const own = readShownLetters(readIfPresent(fs, deadLettersFileName(id)), spec.stages);
@@ -71,6 +106,10 @@ async function* openLetters(
     number += 1;
     if (isOpen(number)) yield { ...letter, input: inputOf(letter, spec) };
   }
+}
+
+function earlierLetters(fs: FileSystem, id: string): AsyncGenerator<DeadLetterLine> {
+  return readDeadLetters(readIfPresent(fs, earlierLettersFileName(id)));
 }
 
 async function* readIfPresent(fs: FileSystem, name: string): AsyncGenerator<Uint8Array> {
