@@ -357,7 +357,7 @@ test.serial('run --from continues a bounded job that it cannot rebuild', async (
   place.write('q.py', `${text}\n# edited`);
   const restore = [...run(1e6), '--from', 'saved'];
   t.regex((await place.run(restore)).stderr, /cannot be rebuilt.*--keep-state/s);
-  await place.done(t, [...restore, '--keep-state']);
+  await place.doneWithLetters(t, [...restore, '--keep-state']);
   t.regex(place.text('out.jsonl'), /\b30000\b/);
 });
 

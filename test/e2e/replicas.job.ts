@@ -95,7 +95,7 @@ test('a replicated job survives a crash, and keeps its plan when it resumes with
 
   place.write('resumed', '');
   place.write('j.py', script(place.dir, 'time.sleep(0)'));
-  const { stderr } = await place.run(RUN);
+  const { stderr } = await place.run([...RUN, '--keep-state']);
   t.deepEqual(place.lines(), expected(), stderr);
   const letters = await place.run(['dlq', 'show', 'j']);
   t.regex(letters.stdout, /ValueError.*'none'/);
