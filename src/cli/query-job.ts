@@ -20,6 +20,8 @@ import { streamJob } from './stream-job.ts';
 import { parseTypeList } from './type-list.ts';
 
 const URL_IN_QUERY = /\b\w+:\/\/[^\s'"]+/g;
+/** A failed job resumes with this option of an archive, so it is no part of the job's name. */
+const CONSENT_IN_URL = /[?&]widen=text$|(?<=[?&])widen=text&/;
 
 export type QueryFlags = OutputFlags &
   Partial<
@@ -67,7 +69,8 @@ export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec 
   }
   for (const [url] of text.matchAll(URL_IN_QUERY)) refusePassword(url);
   // The name is a hash of the command, so the same command resumes the job and another does not.
-  const command = [text, options, data, to, format, columns, spreadsheet === true, cwd];
+  const sink = to?.replace(CONSENT_IN_URL, '');
+  const command = [text, options, data, sink, format, columns, spreadsheet === true, cwd];
   const identity = JSON.stringify(textOptions ? [...command, textOptions] : command);
   const name = `sql-${createHash('sha256').update(identity).digest('hex').slice(0, 10)}`;
   return streamJob({ ...common, script: INLINE_QUERY, args: [options, text], name });

@@ -70,6 +70,8 @@ interface Side<Options, Spec, Checked> {
    * repeated batch depends on them. An edit of any other is refused. `a.b` is a member of an option.
    */
   readonly editableOptions?: readonly string[];
+  /** Those of them that a failed job asks for. A command may change them as it resumes, even without an `identity`. */
+  readonly consentOptions?: readonly string[];
   /** Those of them in which tables that share a connection may differ. */
   readonly tableOptions?: readonly string[];
   /**

@@ -211,7 +211,12 @@ export { HYDFS_INODE, type SourceIdentity, type SourceInput } from './source-inp
 export { type Piece, Splits } from './splits.ts';
 export { warningsOfCascades } from './sql/foreign-key-order.ts';
 export type { TableFindings } from './sql/table-findings.ts';
-export { hasUnknownNumbers, numbersOf, unconvertedWarning } from './sql/unknown-numbers.ts';
+export {
+  checkDeclaredNumbers,
+  hasUnknownNumbers,
+  mayMisreadThousands,
+  numbersOf,
+} from './sql/unknown-numbers.ts';
 export { decompressedText } from './text/decompressed-text.ts';
 export { encodingSample, firstLines } from './text/encoding-sample.ts';
 export { type FileHeader, headerOf, missingColumn } from './text/file-columns.ts';

@@ -32,6 +32,11 @@ export const resultFaults = {
     exit: 1,
     says: 'a result of {stage} lacks the field {field}, by which its sink keeps the last result: {result}; add the field, filter such results out, or correct `keyBy`',
   },
+  RESULT_UNTYPED: {
+    domain: 'user',
+    exit: 1,
+    says: "the source has bytes or durations in '{column}', which {stage} gets as base64 text or integers, and a new column would store them as such; read the source with typed=True, or declare the column's type in the sink's `types`; then start over with --restart",
+  },
   RESULT_FIELD_LATE: {
     domain: 'user',
     exit: 1,

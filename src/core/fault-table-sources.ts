@@ -27,6 +27,11 @@ export const sourceFaults = {
     exit: 1,
     says: "the column '{column}' is {found} in {source}, but {other} in an earlier file, and the source's first file has no unit to convert them to; read the source with typed=True, or leave the column out with `columns`",
   },
+  PARQUET_UNIT_LATE: {
+    domain: 'user',
+    exit: 1,
+    says: "the column '{column}' is {found} in {source}, but has no unit in the source's first file, so {sink} would get bare integers; read the source with typed=True, declare the column in the sink's `types`, or leave it out with `columns`",
+  },
   PARQUET_TYPES_DIFFER: {
     domain: 'user',
     exit: 1,

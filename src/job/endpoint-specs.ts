@@ -242,6 +242,10 @@ export interface SinkSpec extends QuerySink, TextOptions {
   readonly types?: Readonly<Record<string, string>> | undefined;
   /** The types of the columns of the job's sources, for a sink that stores types. Set when the job is accepted. */
   readonly sourceTypes?: Readonly<Record<string, string>> | undefined;
+  /** The source's columns of bytes or durations that reach its steps as base64 or counts (`sink-columns.ts`). */
+  readonly untypedColumns?: readonly string[] | undefined;
+  /** With `columns`: it appends to a file that is not empty. */
+  readonly hasEarlierRows?: true | undefined;
   /** With `parquet`, from data format 4 on: plain lists and objects may become lists and structs instead of JSON. */
   readonly infersNested?: boolean | undefined;
   /** With `sourceTypes`: no step replaces the records that reach this sink. */

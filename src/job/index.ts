@@ -436,9 +436,9 @@ export { isSecretName } from './secret-variables.ts';
 export { obstacleToTasks, type SerialWork, serialWork } from './serial-work.ts';
 export { readerOfSource, sendingSources, sourcesReadBy, withGroups } from './shared-sources.ts';
 export { joinShellWords, splitShellWords } from './shell-words.ts';
+export { absentCount, expectedColumns, foundColumns, undecidedColumns } from './sink-columns.ts';
 export {
   ENCODINGS_API,
-  notesOnLostTypes,
   type ResultEncoding,
   type SinkFeed,
   sinkFeeds,

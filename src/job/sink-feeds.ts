@@ -16,7 +16,6 @@
  * stream, then Y cannot take them, so A cannot send them, and X gets none either.
  */
 
-import { unlistedWarning, warningLine } from '../core/index.ts';
 import { type FieldRef, NO_FIELD } from './endpoint-specs.ts';
 import type { StoredTraits } from './endpoint-traits.ts';
 import { isTable, traitsOf } from './endpoint-traits.ts';
@@ -64,6 +63,10 @@ export interface SinkFeed {
   readonly upserts?: true;
   /** A result that lacks one of these fields must fail. */
   readonly required?: readonly string[];
+  /** A sink stores types, but cannot receive them. So a result must fail if it has one outside of these fields. */
+  readonly declaredOnly?: readonly string[];
+  /** Another Python file reads the results, and their fractions as floats. A result that this would round must fail. */
+  readonly readsFloats?: true;
   /** The fields that identify the record to delete, or the reason why the output cannot delete. */
   readonly key: readonly FieldRef[] | string;
 }
@@ -74,6 +77,8 @@ interface Output {
   readonly name: string;
   /** The sinks that it feeds; null if a stage with an operator reads it. */
   readonly sinks: readonly JobSink[] | null;
+  /** The names of the stages that read it. */
+  readonly readers: readonly string[];
 }
 
 /** An output that another operator reads can send only plain results. */
@@ -91,8 +96,11 @@ export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed
   return Object.fromEntries(outputs.map((output) => [output.name, feedOf(spec, output)]));
 }
 
-function feedOf(spec: JobSpec, { stage, sinks }: Output): SinkFeed {
-  if (sinks === null) return FEED_TO_OPERATOR;
+function feedOf(spec: JobSpec, { stage, sinks, readers }: Output): SinkFeed {
+  if (sinks === null) {
+    const isReadByPython = spec.stages.some(({ name, part }) => part && readers.includes(name));
+    return isReadByPython ? { ...FEED_TO_OPERATOR, readsFloats: true } : FEED_TO_OPERATOR;
+  }
   const [first] = sinks;
   const controls = takesControlLines(first); // all sinks of an output agree
   const typed = controls && sinks.some(usesTypes);
@@ -123,6 +131,7 @@ function feedOf(spec: JobSpec, { stage, sinks }: Output): SinkFeed {
     ...(plugIns.length > 0 && { traits: Object.fromEntries(plugIns) }),
     ...(sinks.some(({ sink }) => isUpsert(sink)) && { upserts: true }),
     ...(required.size > 0 && { required: [...required] }),
+    ...(!controls && spec.dataFormat !== undefined && withoutTypes(sinks)),
     forwarded: first.stage !== stage,
     key: deletionKey(spec, sinks, controls),
   };
@@ -183,19 +192,13 @@ export function takesControlLines({ spec, stage }: Pick<JobSink, 'spec' | 'stage
   return isNeeded;
 }
 
-/** A warning for each sink that would store the types of a Python stream, but cannot receive them. */
-export function notesOnLostTypes(spec: JobSpec): string[] {
-  if (spec.dataFormat === undefined) return [];
-  const fed = new Set(outputsOf(spec).flatMap(({ sinks }) => sinks ?? []));
-  return [...fed]
-    .filter((target) => hasColumns(target) && !takesControlLines(target))
-    .map(({ sink }) =>
-      warningLine(
-        unlistedWarning(
-          `${sink.file} gets dates, decimals and bytes from Python as plain JSON, because a stage that is no Python stream shares its results; give the stream a sink of its own`,
-        ),
-      ),
-    );
+/** For sinks that get no control lines. */
+function withoutTypes(sinks: readonly JobSink[]): Pick<SinkFeed, 'declaredOnly'> {
+  const known = sinks
+    .filter(hasColumns)
+    .map(({ sink }) => Object.keys({ ...sink.sourceTypes, ...sink.types }));
+  if (known.length === 0) return {};
+  return { declaredOnly: known[0].filter((name) => known.every((names) => names.includes(name))) };
 }
 
 function encodingOf({ sink }: JobSink): ResultEncoding | undefined {
@@ -241,7 +244,7 @@ function outputsOf(spec: JobSpec): Output[] {
     for (const { kind, name, stages: readers } of part?.outputs ?? []) {
       if (kind !== 'sink') continue;
       const sinks = ownSinks.length > 0 ? ownSinks : sinksWrittenBy(spec, readers, allSinks);
-      outputs.push({ stage, name, sinks });
+      outputs.push({ stage, name, sinks, readers });
     }
   }
   return outputs;

@@ -75,6 +75,8 @@ const storedSink = sink.extend({
   isUncompressed: z.literal(true).optional(),
   omitsHeader: z.literal(true).optional(),
   sourceTypes: z.record(z.string(), z.string()).optional(),
+  untypedColumns: z.array(z.string()).optional(),
+  hasEarlierRows: z.literal(true).optional(),
   infersNested: z.boolean().optional(),
   ofQuery: z.boolean().optional(),
   isMaintained: z.boolean().optional(),

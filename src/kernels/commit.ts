@@ -40,6 +40,8 @@ export interface AnswerFault {
   readonly lacksFields?: boolean;
   /** it is an answer, but lacks this field of the sink's key */
   readonly lacksKey?: string | number;
+  /** it is an answer, but its value in this column may stand for bytes or a duration */
+  readonly untypedColumn?: string;
 }
 
 export interface Committed {

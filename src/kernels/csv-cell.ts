@@ -1,6 +1,7 @@
-/** Cells of CSV output that a spreadsheet would run as formulas. */
+/** Cells of CSV output that a spreadsheet would run as formulas, or that the line protocol has escaped. */
 import { appendCsv, appendUnquoted, columnEnd, isQuoted } from './csv-field.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
+import { appendUnescaped } from './json-text.ts';
 
 const TAB = 9;
 const LF = 10;
@@ -14,6 +15,7 @@ const MINUS = 45;
 const EQUALS = 61;
 const AT = 64;
 const SCRATCH_BYTES_KEPT = 64 * 1024;
+const JSON_STRING = /^"(?:[^"\\]|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*"$/;
 /** A signed number, with any thousands and decimal separators. */
 const NUMBER = /^[+-](?:\d[\d.,]*|[.,]\d+)(?:e[+-]?\d+)?%?$/i;
 
@@ -34,16 +36,24 @@ function isSkipped(byte: number): boolean {
   return byte === SPACE || byte === TAB || byte === CR || byte === LF;
 }
 
-/** True for a quoted cell that holds a JSON string with `\n` in it. */
-function isEscapedText(bytes: Buffer, at: number, end: number): boolean {
+/** The text that a key or value stands for. The line protocol carries one with a line break as a JSON string. */
+export function unescapedLines(text: Buffer): Buffer {
+  const isEscaped =
+    text[0] === QUOTE && text.includes('\\n') && JSON_STRING.test(text.toString('latin1'));
+  if (!isEscaped) return text;
+  const lines = new ByteSink(text.length);
+  appendUnescaped(lines, text, 1, text.length - 1);
+  return lines.bytes.subarray(0, lines.length);
+}
+
+/** False if a quoted cell cannot hold such a string. */
+function mayBeEscaped(bytes: Buffer, at: number, end: number): boolean {
   const isString = bytes[at + 1] === QUOTE && bytes[end - 2] === QUOTE;
   return isString && bytes.subarray(at, end).includes('\\n');
 }
 
 /** Writes strings as cells, and escapes formulas if it is asked to. */
 export class TextCells {
-  /** `appendLines` met a multi-line string in the form in which the line protocol carries it. */
-  hasEscapedLineBreak = false;
   readonly #escapes: boolean;
   readonly #delimiter: number;
   readonly #escaped = new ByteSink(256);
@@ -60,7 +70,7 @@ export class TextCells {
     else appendCsv(to, from, at, end, this.#delimiter);
   }
 
-  /** Copies complete lines of CSV that have no line break in a cell, treating their formulas. */
+  /** Copies complete lines of CSV that have no line break in a cell. It treats their formulas, and restores line breaks. */
   appendLines(to: ByteSink, lines: Uint8Array): void {
     const from = bytesOf(lines);
     const { bytes } = from;
@@ -69,12 +79,14 @@ export class TextCells {
       if (at > lineEnd) lineEnd = bytes.indexOf(LF, at);
       const end = columnEnd(bytes, at, lineEnd, this.#delimiter);
       const hasQuotes = isQuoted(bytes, at, end);
-      if (hasQuotes && isEscapedText(bytes, at, end)) this.hasEscapedLineBreak = true;
       const margin = hasQuotes ? 1 : 0;
-      if (this.#escapes && isFormula(bytes, at + margin, end - margin)) {
+      const isChanged =
+        (hasQuotes && mayBeEscaped(bytes, at, end)) ||
+        (this.#escapes && isFormula(bytes, at + margin, end - margin));
+      if (isChanged) {
         to.append(from, copied, at - copied);
         copied = end;
-        if (hasQuotes) this.#appendQuotedFormula(to, bytes, at, end);
+        if (hasQuotes) this.#appendQuoted(to, bytes, at, end);
         else this.#appendFormula(to, from, at, end);
       }
       at = end + 1;
@@ -82,11 +94,12 @@ export class TextCells {
     to.append(from, copied, bytes.length - copied);
   }
 
-  #appendQuotedFormula(to: ByteSink, bytes: Buffer, at: number, end: number): void {
-    const text = this.#unquoted;
-    text.reset(SCRATCH_BYTES_KEPT);
-    appendUnquoted(text, bytes, at, end);
-    this.#appendFormula(to, text, 0, text.length);
+  #appendQuoted(to: ByteSink, bytes: Buffer, at: number, end: number): void {
+    const cell = this.#unquoted;
+    cell.reset(SCRATCH_BYTES_KEPT);
+    appendUnquoted(cell, bytes, at, end);
+    const text = unescapedLines(cell.bytes.subarray(0, cell.length));
+    this.append(to, bytesOf(text), 0, text.length);
   }
 
   #appendFormula(to: ByteSink, from: Bytes, at: number, end: number): void {

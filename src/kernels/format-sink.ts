@@ -22,6 +22,7 @@ import type { FieldRef, LogFormat, ResultEncoding, SinkFormat } from '../job/ind
 import { columns, type GivenAnswers, parseAnswers } from './answers.ts';
 import { type AnswerFault, answerFault } from './commit.ts';
 import { CONTROL, controlAt, isResult, KEYED_MARK, MARK, markOf, PUT } from './control-lines.ts';
+import { unescapedLines } from './csv-cell.ts';
 import { appendCsv } from './csv-field.ts';
 import { encodingIn, resultsIn } from './encodings.ts';
 import { mayHaveFormula, RecordFormulas, runsAsFormula } from './formulas.ts';
@@ -31,6 +32,7 @@ import { appendJsonString } from './json-string.ts';
 import { KeyFields } from './key-fields.ts';
 import { compressedCopy } from './logged-copy.ts';
 import { RecordRow } from './record-row.ts';
+import { absentColumns, UntypedValues } from './result-columns.ts';
 import type { TupleSelection } from './tuple-selection.ts';
 
 export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
@@ -41,6 +43,10 @@ export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
   readonly objectsOnly?: boolean;
   /** For CSV: results with a formula in these columns, or in any if there are none, are rejected (`formulas.ts`). */
   readonly formulaColumns?: readonly string[];
+  /** The fields to look for in the results. */
+  readonly expectedColumns?: readonly string[];
+  /** A value in one of these fields is a fault, unless it has a reported type. */
+  readonly undecidedColumns?: readonly string[];
   /** Default: plain. */
   readonly log?: LogFormat;
   /** The answers are records that may have control lines. */
@@ -68,6 +74,8 @@ export interface SinkLines {
   readonly filtered: number;
   /** for each field of `keyBy`, how many values lacked it */
   readonly missing: readonly number[];
+  /** those of `expectedColumns` that no result has */
+  readonly absent?: readonly string[];
   /** with `formulaColumns`: the values that were left out */
   readonly rejected?: readonly Uint8Array[];
 }
@@ -115,9 +123,10 @@ const out = new ByteSink(64 * 1024);
 /** The lines for the destination file. */
 export function formatSink(args: FormatSinkArgs): SinkLines | AnswerFault {
   const result = formatAnswers(args);
-  if (result.kind !== 'ok' || args.compressesCopy !== true) return result;
-  const compressed = compressedCopy(result.bytes);
-  return compressed === null ? result : { ...result, compressed };
+  if (result.kind !== 'ok') return result;
+  const absent = absentColumns(bytesOf(args.answers).bytes, args.expectedColumns ?? []);
+  const compressed = args.compressesCopy === true ? compressedCopy(result.bytes) : null;
+  return { ...result, ...(absent.length > 0 && { absent }), ...(compressed && { compressed }) };
 }
 
 function formatAnswers(args: FormatSinkArgs): SinkLines | AnswerFault {
@@ -127,16 +136,12 @@ function formatAnswers(args: FormatSinkArgs): SinkLines | AnswerFault {
   const { log = 'plain', controls = false } = args;
   const hasMarks = (controls || log === 'controlled') && answers.bytes.includes(MARK);
   const hasFormula = formulaTest(args, answers);
-  if (
-    hasFormula !== null ||
-    hasMarks ||
-    args.form !== 'records' ||
-    log === 'keyed' ||
-    !PLAIN.has(args.format)
-  ) {
+  const untyped = args.undecidedColumns?.length ? new UntypedValues(args.undecidedColumns) : null;
+  if (hasFormula !== null || untyped !== null || hasMarks || !keepsLines(args)) {
     return formatEach(args, answers, new LogWriter(log), {
       hasControls: hasMarks && controls,
       hasFormula,
+      untyped,
     });
   }
   const { count, filtered, valueAt, valueEnd } = columns;
@@ -146,6 +151,11 @@ function formatAnswers(args: FormatSinkArgs): SinkLines | AnswerFault {
   const bytes = unsetBytes(args.answers.length);
   bytes.set(args.answers);
   return { kind: 'ok', bytes, lines: count, filtered, missing: [] };
+}
+
+/** Whether the log gets each result as it is. */
+function keepsLines({ form, log, format }: FormatSinkArgs): boolean {
+  return form === 'records' && log !== 'keyed' && PLAIN.has(format);
 }
 
 /** Whether answer `i` has a formula; null if none can have one. */
@@ -158,32 +168,32 @@ function formulaTest(args: FormatSinkArgs, { bytes }: Bytes): ((i: number) => bo
     return (i) => formulas.has(bytes, c.valueAt[i], c.valueEnd[i]);
   }
   const isFormula = (at: number, end: number): boolean =>
-    runsAsFormula(bytes.toString('latin1', at, end));
+    runsAsFormula(unescapedLines(bytes.subarray(at, end)).toString('latin1'));
   return (i) => isFormula(c.keyAt[i], c.keyEnd[i]) || isFormula(c.valueAt[i], c.valueEnd[i]);
 }
 
 interface Checks {
   readonly hasControls: boolean;
   readonly hasFormula: ((i: number) => boolean) | null;
+  readonly untyped: UntypedValues | null;
 }
 
 function formatEach(
   args: FormatSinkArgs,
   answers: Bytes,
   writer: LogWriter,
-  { hasControls, hasFormula }: Checks,
+  { hasControls, hasFormula, untyped }: Checks,
 ): SinkLines | AnswerFault {
   const isRecord = args.form === 'records';
   const { field, hasKey, ...layout } = isRecord ? bare(args.format) : layouts[args.format];
-  const before = bytesOf(Buffer.from(layout.before));
-  const between = bytesOf(Buffer.from(layout.between));
-  const after = bytesOf(Buffer.from(layout.after));
+  const texts = [layout.before, layout.between, layout.after];
+  const [before, between, after] = texts.map((text) => bytesOf(Buffer.from(text)));
   const c = columns;
   const fields = args.keyBy?.length ? new KeyFields(args.keyBy) : null;
   const row = isRecord && args.columns?.length ? new RecordRow(args.columns) : null;
   let lines = 0;
   const rejected: Uint8Array[] = [];
-  const isVerbatim = isRecord && row === null && args.log !== 'keyed' && PLAIN.has(args.format);
+  const isVerbatim = row === null && !hasFormula && !untyped && keepsLines(args);
   out.reset(SCRATCH_BYTES_KEPT);
   out.reserve(answers.bytes.length);
   for (let i = 0; i < c.count; i++) {
@@ -196,6 +206,8 @@ function formatEach(
       rejected.push(Uint8Array.from(answers.bytes.subarray(at, end)));
       continue;
     }
+    const column = untyped?.find(answers.bytes, at, end, writer.types);
+    if (column !== undefined) return { ...answerFault(args, 0, ''), untypedColumn: column };
     if (args.log === 'keyed' && args.omitsKeys) appendByte(TAB);
     else if (args.log === 'keyed') {
       if (fields !== null && args.keysByValue) fields.byValue = writer.instantsIn(args.keyBy);
@@ -211,9 +223,8 @@ function formatEach(
       if (code === PUT) lines += resultsIn(answers.bytes, at, writer.encoding);
       continue;
     }
-    if (args.objectsOnly === true && !isObject(answers, at, end)) {
+    if (args.objectsOnly === true && !isObject(answers, at, end))
       return withoutFields(args, answers, i);
-    }
     const start = out.length;
     out.append(before, 0, before.bytes.length);
     if (hasKey) field(out, answers, c.keyAt[i], c.keyEnd[i]);
@@ -225,7 +236,7 @@ function formatEach(
       appendByte(LF);
       out.bytes.copyWithin(start + 1, start, out.length - 1);
     }
-    const copied = isVerbatim && isUnmarked && !hasFormula ? copyUnmarked(args, answers, i + 1) : 0;
+    const copied = isVerbatim && isUnmarked ? copyUnmarked(args, answers, i + 1) : 0;
     lines += 1 + copied;
     i += copied;
   }
@@ -259,6 +270,11 @@ class LogWriter {
 
   constructor(log: LogFormat) {
     this.#mark = markOf(log);
+  }
+
+  /** Those of the current result. */
+  get types(): Buffer {
+    return this.#declared;
   }
 
   /**

@@ -1,19 +1,19 @@
 import { jobFailure } from './causes.ts';
 import type { JobTurn } from './job-turn.ts';
-import { wrongField, wrongFieldReason } from './missing-fields.ts';
+import { absentColumnReason, wrongField, wrongFieldReason } from './missing-fields.ts';
 import { failWithoutResults } from './only-failed.ts';
 import { strictFailure } from './strict.ts';
 
 /**
  * Ends a job whose tasks are all done: with `end`, or as failed if no input got through, or if it grouped
  * all inputs by a field that none of them has. The reason shows one of these inputs, which is read first.
- * A `strict` job also fails for late and failed records.
+ * It also fails for a column that no result has, and a `strict` job for late and failed records.
  */
 export function endDrained(job: JobTurn, end: 'finished' | 'stopped'): void {
   if (failWithoutResults(job)) return;
   const wrong = wrongField(job);
   if (wrong === null) {
-    const failure = strictFailure(job);
+    const failure = absentColumnReason(job) ?? strictFailure(job);
     return failure === null ? job.moveTo(end) : job.moveTo('failed', jobFailure(failure));
   }
   const { sample } = job.run;

@@ -1,5 +1,5 @@
 /**
- * Inputs that lack a field of their stage's `keyBy`, and results that lack one of the sink's.
+ * Inputs that lack a field of their stage's `keyBy`, and results that lack one of the sink's key or columns.
  *
  * 1. Such inputs share the empty key, and a remark says how many they are. Such results are dead letters.
  * 2. If none of them has the field, its name is wrong and the result a single group: the job has failed.
@@ -8,7 +8,9 @@
  */
 import { truncate } from '../core/index.ts';
 import {
+  absentCount,
   consumersOf,
+  expectedColumns,
   type FieldRef,
   isUpsert,
   type JobPlan,
@@ -64,6 +66,23 @@ export function wrongFieldReason(
         ? 'to refer to the columns of a CSV file by name, set `format: csv` on its source'
         : 'use a column name from the header or a key of the JSON object';
   return `${spec.stages[stage - 1].name} groups by ${nameOf(field)}, which ${all} lack${such}; ${remedy}`;
+}
+
+/** Why the job has failed, if a sink names a column that no result has (`job/sink-columns.ts`). */
+export function absentColumnReason(job: Job): string | null {
+  for (const output of sinksOf(job.plan)) {
+    const tasks = tasksOf(job.plan, output.stage);
+    const results = sumOf(job, tasks, () => 'out');
+    if (results === 0 || forgets(job, tasks)) continue;
+    const isAbsent = (name: string): boolean =>
+      sumOf(job, tasks, () => absentCount(name)) === results;
+    const column = expectedColumns(output).find(isAbsent);
+    if (column === undefined) continue;
+    const { file, format } = output.sink;
+    const declare = format === 'parquet' ? ', or list it in both `columns` and `types`' : '';
+    return `no result for ${file === '-' ? 'stdout' : file} has the field '${column}'; correct that name in the sink, and start over with --restart; if the column may be empty, give the results that field as null${declare}`;
+  }
+  return null;
 }
 
 /** A sentence for each field that some inputs lack (1). */

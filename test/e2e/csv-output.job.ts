@@ -50,11 +50,16 @@ test.serial('without results, only known columns make a header', async (t) => {
   t.notRegex(listed.stderr, /warning|has no header/);
 });
 
-test.serial('a selected column that no result has is reported', async (t) => {
+test.serial('a selected column that no result has fails the job', async (t) => {
   const place = placeWith(t, "{**row, 'city': 'Ulm'}", 'id\n1\n');
   const ran = await place.run([...csv, '--columns', 'id,City']);
-  t.like(ran, { code: 0, stdout: 'id,City\n1,\n' });
-  t.regex(ran.stderr, /warning: the column 'City' is empty.*did you mean 'city'\?/);
+  t.is(ran.code, 1);
+  t.regex(oneLine(ran.stderr), /no result for stdout has the field 'City'/);
+  const declared = placeWith(t, "{'City': None, **row}", 'id\n1\n');
+  t.like(await declared.run([...csv, '--columns', 'id,City']), {
+    code: 0,
+    stdout: 'id,City\n1,\n',
+  });
   const filter = placeWith(t, 'True', 'id,city\n1,Ulm\n', 'filter');
   const refused = await filter.run([...csv, '--columns', 'id,City']);
   t.like(refused, { code: 2, stdout: '' });
@@ -216,14 +221,14 @@ test.serial('a followed job fails on a new field once it has printed its header'
   t.regex(oneLine(ended.stderr), /cannot add the column 'a'.*--columns id,a /);
 });
 
-test.serial('a line break that the line protocol has escaped is reported', async (t) => {
+test.serial('a line break that the line protocol has escaped is restored', async (t) => {
   const place = new Place(t);
   place.write('in.csv', 'id,address\n1,"a\nb"\n');
   const sources = [{ file: 'in.csv', format: 'csv', header: true }];
   const count = { name: 'count', type: 'aggregate', run: 'count_by_key', keyBy: 'address' };
   const job = place.job({ sources, stages: [count], sink: { file: 'out.csv', format: 'csv' } });
-  t.regex(await place.done(t, job), /warning: .*multi-line text written as a JSON string/);
-  t.is(place.text('out.csv'), '"""a\\nb""",1\n');
+  await place.done(t, job);
+  t.is(place.text('out.csv'), '"a\nb",1\n');
 });
 
 test.serial('a retried dead letter adds its column to the finished file', async (t) => {

@@ -4,6 +4,7 @@ import test from 'ava';
 import { jobFile } from '../fixtures/format-4-a4f4198c/contents.ts';
 import { continueJob } from '../fixtures/format-4-a4f4198c/continue-job.ts';
 import { LOAD_PRICES, PRICES } from '../fixtures/format-4-a4f4198c/prices.ts';
+import { readTable } from '../fixtures/format-4-fcae8d84/contents.ts';
 import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
 
@@ -39,12 +40,14 @@ test.serial('after a stored edit of a partitioned query, each task finishes its 
   continueJob(t, 'partitioned-from-now'),
 );
 
-test.serial('the task itself warns that a table may parse unconverted text', async (t) => {
-  const warning = /^warning: q began with release 1\.0\.0.* price; .* 1\.200 becomes 1\.2/gm;
+test.serial('unconverted text that a table would misread is a dead letter', async (t) => {
   const place = new Place(t, (await PRICES.extractJob(t, 'prices')).dir);
+  appendFileSync(place.path('in.csv'), '3;1.200\n4;5\n');
   const running = place.start(LOAD_PRICES);
   t.teardown(() => running.interrupt());
-  await until(() => running.stderr().match(warning), { what: 'the warning' });
-  t.regex((await place.run(['stop', 'q'])).stderr, warning);
-  t.is((await running.ended).stderr.match(warning)?.length, 1);
+  const rows = () => readTable(place.dir, 'shop.db', 'prices');
+  await until(() => rows().length > 1, { what: 'a new price' });
+  t.is((await place.run(['stop', 'q'])).code, 4);
+  t.is(rows().length, 2);
+  t.regex((await place.run(['dlq', 'show', 'q'])).stdout, /take the text 1\.200 for a fraction/);
 });

@@ -3,7 +3,6 @@ import { appendFileSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
-import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { Place, type Running } from './helpers/place.ts';
@@ -80,20 +79,24 @@ function spelled({ isTyped }: Database, columns: string): string {
 }
 
 inBoth('bounded queries without results give a table their columns', async (t, place, db) => {
-  const load = async (query: string, columns: string): Promise<string> => {
+  const load = async (query: string, columns: string): Promise<void> => {
     place.write('q.sql', `COPY (${query}) TO '${db.url('loads')}'`);
     const { code, stderr } = await place.run(['run', 'q.sql', '--replace-rows']);
     t.is(code, 0, stderr);
     t.is(await db.columns('loads'), spelled(db, columns));
-    return oneLine(stderr).replace(/\s+/g, ' ');
   };
   await load(`SELECT country, price, channel ${NONE}`, 'country|text price|bigint channel|bigint');
   await db.sql('CREATE VIEW of_loads AS SELECT channel FROM loads');
-  const printed = await load(
-    "SELECT country, price > 30 AS price, NULL::DATE AS day FROM 'in.csv'",
-    `country|text price|boolean ${db.isTyped ? 'channel|bigint ' : ''}day|date`,
+  const edited = "SELECT country, price > 30 AS price, NULL::DATE AS day FROM 'in.csv'";
+  place.write('q.sql', `COPY (${edited}) TO '${db.url('loads')}'`);
+  const refused = await place.run(['run', 'q.sql', '--replace-rows']);
+  t.is(refused.code, 2);
+  t.regex(
+    refused.stderr.replace(/\s+/g, ' '),
+    /no column 'channel', but the view of_loads uses it/,
   );
-  t.regex(printed, /warning: .*no column 'channel', but the view of_loads uses it/);
+  await db.sql('DROP VIEW of_loads');
+  await load(edited, 'country|text price|boolean day|date');
   t.is(await db.sql('SELECT country FROM loads WHERE price'), 'FR');
 });
 

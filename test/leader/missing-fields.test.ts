@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { FieldRef } from '../../src/job/index.ts';
+import { absentCount, type FieldRef } from '../../src/job/index.ts';
 import { viewJob } from '../../src/leader/index.ts';
 import { specOf } from './helpers/specs.ts';
 import { Transcript } from './helpers/transcript.ts';
@@ -43,6 +43,25 @@ test('a job has failed when no result has a field that the sink keys results by'
     "the sink keys results by 'contry', which all 10 results lack; correct `keyBy:` in the sink",
   );
   t.is(reported(3).state, 'finished');
+});
+
+test('a job has failed when no result has a column that its sink names', (t) => {
+  const ended = (sink: object, absent = 10) => {
+    const leader = new Transcript();
+    leader.connect('a');
+    const spec = specOf(1, [1]);
+    leader.submit({ ...spec, sink: { ...spec.sink, ...sink } });
+    leader.report('a 1/0 running', 'a 0/0 running', 'a 0/0 finished');
+    leader.report(`a 1/0 finished ${absent} ${absentCount('note')}`);
+    return leader.state;
+  };
+  const columns = ['id', 'note'];
+  const types = { note: 'string' };
+  t.is(ended({ format: 'csv', columns }), 'failed');
+  t.is(ended({ format: 'csv', columns }, 9), 'finished');
+  t.is(ended({ format: 'csv', columns, hasEarlierRows: true }), 'finished');
+  t.is(ended({ format: 'parquet', types }), 'failed');
+  t.is(ended({ format: 'parquet', columns, types }), 'finished');
 });
 
 test('one tuple with the field is enough, and the others are told', (t) => {

@@ -91,7 +91,9 @@ test.serial('plain Python keeps the earlier files if a result is no CSV row', as
   place.write('in.txt', '{"id": 1}\ntext\n');
   const job = "rainstorm.lines('in.txt').to('out.jsonl').to('out.csv', columns=['id'])";
   place.write('job.py', `import rainstorm\n${job}\nrainstorm.run()\n`);
-  await t.throwsAsync(runPlainly(place), { message: /a CSV row needs a dictionary/ });
+  await t.throwsAsync(runPlainly(place, ['--overwrite']), {
+    message: /a CSV row needs a dictionary/,
+  });
   for (const name of earlier) t.is(place.text(name), 'earlier\n');
   t.deepEqual(place.files(), ['in.txt', 'job.py', 'out.csv', 'out.jsonl']);
 });

@@ -46,7 +46,7 @@ TIMES = [
 OTHERS = [b'\xff,', UUID(int=7), {2, 1}, (7, 7.0), [], {}, Place('Ulm', Decimal('1.50')), {1: 'a', None: 'b'}]
 SCALARS = [*TEXTS, *NUMBERS, *TIMES, *OTHERS]
 NAMES = ['id', 'geo', 'city', 'geo.city', 'city.name', 'name', '', ' ', '.', 'a,"b"', 'x\ry\n', '😀', '\udcff']
-COLUMNS = ['id', 'geo.city', 'geo.city.name', 'geo', 'id', '.', 'a,"b"', '😀', 'nowhere']
+COLUMNS = ['id', 'geo.city', 'geo.city.name', 'geo', 'id', '.', 'a,"b"', '😀']
 # A step may also return the text of a JSON object.
 JSON_TEXTS = [
     '{"id":7.000e0,"geo":{"city":"\\u0055lm\\/", "city":"\\ud83d\\ude00"},"name":-Infinity}',

@@ -15,13 +15,13 @@ if TYPE_CHECKING:
 
 STDIN = '-'
 USAGE_ERROR = 2
+OVERWRITE = '--overwrite'
 _OUTPUT_OPTIONS = ('-o', '--output')
-_OVERWRITE = '--overwrite'
 
 
 def apply_command_line(graph: Graph, files: Sequence[str]) -> Sequence[str]:
     """Returns the input files, and gives the output to the sink without a path. `files` are those of `run()`."""
-    words = take_limit(graph, sys.argv[1:])
+    words = [word for word in take_limit(graph, sys.argv[1:]) if word != OVERWRITE]
     if not files and any(source.path is None for source in graph.sources):
         return _only_files(_without_output(graph, words))
     refuse_ignored_output(graph)
@@ -85,11 +85,8 @@ def _without_output(graph: Graph, words: list[str]) -> list[str]:
     if not output or any(sink.path == output for sink in graph.sinks):
         raise Unreadable(f'cannot write the results to {output!r}; pass -o a path that no other sink has')
     if output not in ('-', '/dev/stdout'):
-        is_occupied = os.path.isfile(output) and os.path.getsize(output) > 0
-        if is_occupied and _OVERWRITE not in others:
-            raise Unreadable(f'{output} already exists; choose another output file, or replace it with --overwrite')
         unnamed.path = output
-    return [word for word in others if word != _OVERWRITE]
+    return others
 
 
 def _only_files(words: list[str]) -> list[str]:

@@ -13,6 +13,7 @@ import tempfile
 
 from .._encoding import Unreadable
 from .inputs import is_url, needs_job
+from .own_files import check_replaceable, note_written
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -33,6 +34,7 @@ class EngineOutput:
             return
         if os.path.isdir(path):
             raise Unreadable(f"cannot write {path}: it is a folder; write '{path}/' to put files into it")
+        check_replaceable(path)
         parent, name = os.path.split(os.path.abspath(path))
         try:
             os.makedirs(parent, exist_ok=True)
@@ -44,6 +46,7 @@ class EngineOutput:
     def commit(self) -> None:
         if self._folder is not None:
             os.replace(self.target, self.path)
+            note_written(self.path)
 
     def close(self) -> None:
         if self._folder is not None:

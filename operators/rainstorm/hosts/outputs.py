@@ -10,12 +10,12 @@ import os
 
 from .._encoding import Unreadable
 from .._report import say
-from .._warnings import note
 from ..formats.csv_rows import all_columns, csv_line, row_values, runs_as_formula
 from ..formats.result_fields import ABSENT, fields_of
 from ..graph.aggregate import Aggregate
 from ..graph.nodes import Source
 from .inputs import needs_engine
+from .own_files import check_replaceable, note_written
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -71,6 +71,7 @@ class OutputFile:
         self.format = _format_of(sink)
         if self.columns and self.format != 'csv':
             raise Unreadable(f"cannot write {path}: JSON Lines has no columns; remove columns=, or pass format='csv'")
+        check_replaceable(path)
         self._sink = sink
         self.rejected = 0  # results with a formula
         self.table: LatestLines | None = None
@@ -108,6 +109,7 @@ class OutputFile:
 
     def commit(self) -> None:
         os.replace(self._partial, self.path)
+        note_written(self.path)
 
     def close(self) -> None:
         self.file.close()
@@ -123,8 +125,10 @@ class OutputFile:
                 unseen = list(range(len(values)))
             unseen = [place for place in unseen if values[place] is ABSENT]
             yield self._row(values)
-        for name in (self.columns[place] for place in unseen or ()):
-            note(f'column {name}', f'the column {name!r} of {self.path} is empty, because no result has that field')
+        if unseen:
+            problem = f'cannot write {self.path}: no result has the field {self.columns[unseen[0]]!r}'
+            remedy = 'correct that name in columns=; if the column may be empty, give the results that field as None'
+            raise Unreadable(f'{problem}; {remedy}')
 
     def _all_rows(self, inputs: Sequence[tuple[Source, str]], declared: Sequence[str]) -> Iterator[bytes]:
         known = declared or _known_columns(self._sink, inputs)

@@ -42,6 +42,7 @@ class PartOutput:
             sink.is_typed, sink.keeps_infinity = feed['typed'], feed.get('infinite', False)
             sink.is_bag = feed.get('isBag', False)
             sink.required = feed.get('required', ())
+            sink.declared_only, sink.reads_floats = feed.get('declaredOnly'), feed.get('readsFloats', False)
             sink.encoding = feed.get('encoding', '')
             sink.partition_by = feed.get('partitionBy', ())
             sink.connectors = traits_by_kind(feed)

@@ -98,7 +98,7 @@ def run_embedded(graph: Graph, files: Sequence[str]) -> None:
 
 def _answer_help(words: Sequence[str]) -> None:
     if words and words[0] in ('-h', '--help'):
-        print(f'usage: python3 {sys.argv[0]} [FILE ...] [-o OUTPUT [--overwrite]] [--max-dead-letters N]')
+        print(f'usage: python3 {sys.argv[0]} [FILE ...] [-o OUTPUT] [--overwrite] [--max-dead-letters N]')
         print('With no FILE, it reads stdin.\n')
         print(getattr(sys.modules['__main__'], '__doc__', None) or '')
         sys.exit(0)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import sys
 from operator import countOf
 
+from .._encoding import Unreadable
 from .._results import lines_of, typed_lines_of
 from .._traits import traits_of
 from .operator import Operator
@@ -57,6 +58,8 @@ class LineSink(Operator):
         super().__init__(context, node)
         self.key: Sequence[str | int] | str = APPENDS_ONLY
         self.required: Sequence[str] = ()
+        self.declared_only: Sequence[str] | None = None
+        self.reads_floats = False
         self.connectors = {'file': traits_of(None)}
         self.has_controls = False
         self.is_typed = False
@@ -91,6 +94,14 @@ class LineSink(Operator):
             from .keyless_results import keyless_results
 
             errors = keyless_results(results, self.required, self.has_rows)
+        if self.declared_only is not None:
+            from .lossy_results import results_with_types
+
+            errors.update(results_with_types(results, self.declared_only))
+        if self.reads_floats:
+            from .lossy_results import rounded_results
+
+            errors.update(rounded_results(results, self.has_rows))
         if self.context.inliner is not None and (self._results >= MANY_RESULTS or 'orjson' in sys.modules):
             if not errors and self._write_with_orjson(results):
                 return
@@ -117,6 +128,11 @@ class LineSink(Operator):
 
     def write_lines(self, count: int, data: bytes, types: str) -> None:
         """Write lines that are already formatted. `types` has their encoding and field types, or is empty."""
+        if self.declared_only is not None:
+            from .lossy_results import lost_type_problem
+
+            if problem := lost_type_problem(types, self.declared_only):
+                raise Unreadable(problem)
         self.is_unmarked = True
         self.write(count, self._typed(data, types if self.is_typed else ''))
 

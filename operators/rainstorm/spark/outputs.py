@@ -106,6 +106,11 @@ def _as_csv(blocks: Rdd, sink: Sink, query_columns: Mapping[str, str]) -> tuple[
             shown = names_or_result.decode('utf-8', 'replace')[:200]
             raise SparkError(f'a CSV row needs a dictionary, but a result is {shown}')
     selected = sink.options.get('columns')
+    fields = {name for names in found for name in names}
+    for name in selected if selected and fields else ():
+        if name not in fields and name.partition('.')[0] not in fields:
+            remedy = 'correct that name; if the column may be empty, give the results that field as None'
+            raise SparkError(f'no result has the field {name!r}; {remedy}')
     columns = selected or all_columns(found)
     convert = partial(csv_blocks, columns, bool(selected), sink.path is not None)
     return csv_line(columns), blocks.mapPartitionsWithIndex(convert)

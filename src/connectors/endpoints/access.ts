@@ -12,6 +12,7 @@
 import { isFault } from '../../core/index.ts';
 import {
   canonicalJson,
+  FOLDER_CONNECTOR,
   isQuery,
   type JobSpec,
   type SinkSpec,
@@ -149,7 +150,7 @@ function connectorOfUrl(url: string): Connector | null {
 }
 
 function accessOptions(connector: Connector | null, role: EndpointRole): readonly string[] {
-  if (connector?.identity === undefined) return [];
+  if (connector?.identity === undefined) return connector?.[role]?.consentOptions ?? [];
   return [
     ...(connector.identity.addressOptions ?? []),
     ...(connector[role]?.editableOptions ?? []),
@@ -159,7 +160,8 @@ function accessOptions(connector: Connector | null, role: EndpointRole): readonl
 function endpointWithoutAccess<Spec extends Endpoint>(role: EndpointRole, endpoint: Spec): Spec {
   const { connector, file } = endpoint;
   if (connector === undefined) return endpoint;
-  const { others } = splitOptions(connector.options, accessOptions(connectorOfUrl(file), role));
+  const known = connector.kind === FOLDER_CONNECTOR ? connectorOf(endpoint) : connectorOfUrl(file);
+  const { others } = splitOptions(connector.options, accessOptions(known, role));
   return { ...endpoint, file: subjectOf(endpoint), connector: { ...connector, options: others } };
 }
 

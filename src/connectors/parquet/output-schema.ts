@@ -6,7 +6,7 @@
  * Where several files must agree, the caller leaves out the rows that `misfit` names, so a fixed type always holds.
  * The exception is an inferred type that can widen (`wider-types.ts`).
  */
-import { fault, present, truncate, unlistedWarning } from '../../core/index.ts';
+import { fault, present, truncate } from '../../core/index.ts';
 import {
   type DataType,
   formatType,
@@ -188,9 +188,10 @@ export class OutputSchema {
     }
     const named = [...this.#fixed.keys(), ...this.#columns.keys()];
     for (const name of this.#hasRows ? named : []) {
-      if (this.#columns.get(name)?.isSeen === true) continue;
-      const problem = `no result has the field '${name}'; check the names of the sink's columns and types`;
-      warnings.set(name, { topic: `column ${name}`, message: unlistedWarning(problem) });
+      const column = this.#columns.get(name);
+      if (column !== undefined && (column.isSeen || column.fixed !== null)) continue;
+      const message = `no result so far has the field '${name}'`;
+      warnings.set(name, { topic: `column ${name}`, message, isNote: true });
     }
     return warnings;
   }

@@ -1,6 +1,6 @@
 /** Judges the parts that earlier runs have stored in the folder of a sink, and finds their Parquet columns. */
 import { warning, warningLine } from '../../core/index.ts';
-import { formatType, type SinkSpec } from '../../job/index.ts';
+import { formatType, foundColumns, type SinkSpec } from '../../job/index.ts';
 import type { CheckContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
 import { type OutputColumn, storedType } from '../parquet/output-schema.ts';
@@ -17,6 +17,8 @@ export interface EarlierParts {
   readonly columns?: readonly OutputColumn[];
   /** The folder of an incremental load has parts, so no file may be loaded again. */
   readonly hasRows?: true;
+  /** See `job/sink-columns.ts`. */
+  readonly foundColumns?: readonly string[];
 }
 
 /** @throws CONNECTOR_FAILED unless the folder has no parts, the job has begun to write it, or the sink may add to it */
@@ -24,21 +26,25 @@ export async function checkEarlierParts(context: Context, store: PartStore): Pro
   const { again, format } = context.spec;
   if (again !== 'append' && again !== 'new-files') {
     await refuseOtherRuns(context, store.noun, store.list());
-    return {};
+    return foundColumns(context.spec, () => false);
   }
-  let found: EarlierParts = {};
+  let hasParts = false;
   const latest = new LatestParts();
   let hasBegun = false;
   for await (const file of store.list()) {
     // Earlier releases could add parts beside the partitions on S3, which are listed first. Such a job may resume.
     hasBegun ||= isOwn(context, file);
     if (!hasBegun) checkPartitions(context, file);
-    if (again === 'new-files') found = { hasRows: true };
+    hasParts = true;
     if (format !== 'parquet') break;
     latest.add(file);
   }
-  if (format !== 'parquet') return found;
-  return { ...found, columns: await earlierColumns(context, store.noun, latest.newestFirst()) };
+  const rows = hasParts && again === 'new-files' ? { hasRows: true as const } : {};
+  // The header of a text part is not read.
+  if (format !== 'parquet') return { ...rows, ...foundColumns(context.spec, () => hasParts) };
+  const columns = await earlierColumns(context, store.noun, latest.newestFirst());
+  const has = (wanted: string): boolean => columns.some(({ name }) => name === wanted);
+  return { ...rows, columns, ...foundColumns(context.spec, has) };
 }
 
 /** A job is checked again when it resumes or is edited. A part of its own shows that it has passed this check before. */

@@ -11,7 +11,8 @@ import { PartWriter } from './part-writer.ts';
 const folderSink: SinkConnector<PartOptions, EarlierParts> = {
   // A local file costs no request, so it is written sooner than an object.
   options: z.strictObject(partOptions('10s')),
-  editableOptions: ['roll'],
+  editableOptions: ['roll', 'widen'],
+  consentOptions: ['widen'],
   batch: rollLimits,
 
   guarantee(endpoint) {

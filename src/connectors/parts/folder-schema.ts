@@ -7,20 +7,23 @@
  *    type that conflicts with another job's.
  * 2. After a job has stored parts with changed columns, or in a new first partition, it checks that the first file shows
  *    the columns of all jobs. Each job writes before it lists, so one of any two sees the parts of the other.
+ *    A job fails at a conflict that (1) could not avoid: before it stores the parts, unless both jobs wrote at once.
  * 3. The first batch of an attempt is always checked, because a crash may have skipped (2).
  */
 import { warning } from '../../core/index.ts';
 import type { JobWarning, SinkSpec } from '../../job/index.ts';
 import type { CheckedContext } from '../connector.ts';
+import { failed } from '../external/errors.ts';
 import type { OutputColumn } from '../parquet/output-schema.ts';
 import { areInConflict, commonColumns } from './common-columns.ts';
+import type { PartOptions } from './part-options.ts';
 import type { PartStore, StoredFile } from './part-store.ts';
 import {
-  conflictWarning,
+  conflictProblem,
   hasGrown,
   noteOnLateColumns,
   schemaPartName,
-  textColumnWarning,
+  textColumnProblem,
 } from './schema-part.ts';
 import {
   hasRowsOfOtherRun,
@@ -31,7 +34,7 @@ import {
 } from './stored-parts.ts';
 
 type Columns = readonly OutputColumn[];
-type Context = CheckedContext<unknown, SinkSpec, unknown>;
+type Context = CheckedContext<PartOptions, SinkSpec, unknown>;
 /** Stores a part without rows durably. */
 type StoreEmptyPart = (path: string, columns: Columns) => Promise<void>;
 
@@ -78,6 +81,15 @@ export class FolderSchema {
     );
   }
 
+  /** Call it before any part has the columns `now`. @throws CONNECTOR_FAILED if readers would not get one type */
+  async approve(earlier: Columns, now: Columns): Promise<void> {
+    const context = this.#context;
+    const problem = textColumnProblem(this.#store.noun, earlier, now);
+    if (problem !== null && context.options.widen !== 'text') throw failed(context, problem);
+    if (this.#checked !== null && areSame(this.#checked.columns, now)) return;
+    this.#refuseConflicts(now, await this.#columnsOf((await this.#list()).others));
+  }
+
   /** Shows readers the columns `now` before any part has them. */
   async grow(earlier: Columns, now: Columns): Promise<void> {
     if (!hasGrown(earlier, now)) return;
@@ -87,7 +99,6 @@ export class FolderSchema {
     if (first !== undefined) await this.#storeEmptyPart(folderOf(first) + schemaPartName(now), now);
     const [before, after] = [earlier, now].map((columns) => columns.map(({ name }) => name));
     await this.#warn(noteOnLateColumns({ ...this.#named, isParquet: true }, before, after));
-    await this.#warn(textColumnWarning(this.#named, earlier, now));
   }
 
   /** Call it once parts with the columns `own` are stored in `partitions` (2, 3). */
@@ -98,13 +109,17 @@ export class FolderSchema {
     const { first, others } = await this.#list();
     if (first === null) return; // another program has already moved the parts
     const written = await this.#columnsOf(others);
-    for (const column of own) {
-      const other = written.find((its) => its.name === column.name && areInConflict(column, its));
-      if (other !== undefined) await this.#warn(conflictWarning(this.#named, column, other));
-    }
+    this.#refuseConflicts(own, written);
     const shown = await this.#shownBy(first);
     await this.grow(shown, commonColumns([...shown, ...own, ...written]));
     this.#checked = { columns: own, partition: folderOf(first.path) };
+  }
+
+  #refuseConflicts(own: Columns, written: Columns): void {
+    for (const column of own) {
+      const other = written.find((its) => its.name === column.name && areInConflict(column, its));
+      if (other !== undefined) throw failed(this.#context, conflictProblem(column, other));
+    }
   }
 
   async #list(): Promise<Listing> {

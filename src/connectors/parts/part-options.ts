@@ -32,6 +32,8 @@ const size = z.union([z.number(), z.string()]).refine((value) => {
 export interface PartOptions {
   readonly roll: { readonly size: number | string; readonly every: string };
   readonly compression: 'none' | 'gzip';
+  /** With `text`, a Parquet column of a query may become text or JSON in later parts. */
+  readonly widen?: 'text' | undefined;
 }
 
 /** The schemas of `PartOptions`. @param every the default of `roll.every` */
@@ -41,6 +43,7 @@ export function partOptions(every: string) {
       .strictObject({ size: size.default('64MiB'), every: duration.default(every) })
       .prefault({}),
     compression: z.enum(['none', 'gzip']).default('none'),
+    widen: z.enum(['text']).optional(),
   };
 }
 

@@ -141,6 +141,7 @@ export class PartWriter implements Destination {
       this.#context.signal,
     );
     this.#requireColumns(columns.length);
+    await this.#folderSchema.approve(earlier, columns);
     // This precedes `#remember`, so that a crash cannot skip it.
     await this.#folderSchema.grow(earlier, columns);
     await this.#remember(columns);

@@ -3,7 +3,6 @@
  * never change, so whenever the columns of a Parquet sink grow, it stores a part without rows that has the new
  * schema and sorts before all others.
  */
-import { unlistedWarning } from '../../core/index.ts';
 import { type DataType, formatType, type JobWarning } from '../../job/index.ts';
 import { type OutputColumn, storedType } from '../parquet/output-schema.ts';
 import { digitsOf, leavesOf } from '../parquet/wider-types.ts';
@@ -62,37 +61,25 @@ export function noteOnLateColumns(
 }
 
 /** Null unless a column or member that had values has become text or JSON. */
-export function textColumnWarning(
-  { url, noun }: Named,
+export function textColumnProblem(
+  noun: string,
   earlier: readonly OutputColumn[],
   now: readonly OutputColumn[],
-): JobWarning | null {
+): string | null {
   const types = new Map(earlier.flatMap(scalarsOf));
   for (const { name, type } of earlier) types.set(name, type);
-  const names: string[] = [];
   const changes: string[] = [];
   for (const [name, type] of now.flatMap(scalarsOf)) {
     const before = types.get(name) ?? 'null';
     if (before === 'null' || before === type || !isText(type)) continue;
-    names.push(name);
     changes.push(`'${name}' (${before} to ${type})`);
   }
-  if (names.length === 0) return null;
-  const message = unlistedWarning(
-    `columns in ${url} have changed their type: ${changes.join(', ')}; the earlier ${noun}s keep the old one, so readers have to cast; for one type, declare it with --types, and load all input into another folder`,
-  );
-  return { topic: `text column ${url} ${names[0]}`, message };
+  if (changes.length === 0) return null;
+  return `the results would change the type of ${changes.join(', ')}, while the earlier ${noun}s keep the old one; to allow that, add the option widen=text and run the job again; to make such values dead letters, declare the old type with --types in a new job`;
 }
 
-export function conflictWarning(
-  { url }: Named,
-  own: OutputColumn,
-  other: OutputColumn,
-): JobWarning {
-  const message = unlistedWarning(
-    `this job writes the column '${own.name}' to ${url} as ${own.type}, but another job has written it as ${other.type}, so other programs may fail to read it or change its values; declare the same type in both jobs with --types, and load all input into another folder`,
-  );
-  return { topic: `conflicting column ${url} ${own.name}`, message };
+export function conflictProblem(own: OutputColumn, other: OutputColumn): string {
+  return `this job has the column '${own.name}' as ${own.type}, but another job has written it as ${other.type}, so readers would fail or change its values; declare the same type in both jobs with --types, and load all input into another folder`;
 }
 
 /** Whether a column got the type of `one` after that of `other`. */

@@ -5,7 +5,6 @@
  * objects instead, and its header and rows are derived here. So tasks need not agree on columns,
  * a cell may have line breaks, and every process derives the same file after any crash.
  */
-import { unlistedWarning } from '../../core/index.ts';
 import { type JobSpec, type JobWarning, type SinkSpec, suggest } from '../../job/index.ts';
 import { ByteSink, CsvRows, TextCells } from '../../kernels/index.ts';
 import type { Kernels } from '../parquet/logged-results.ts';
@@ -120,7 +119,7 @@ class RecordEncoder implements ResultEncoder {
     const { fields, unseenColumns, width } = this.#rows;
     const selected = unseenColumns.filter((name) => this.#sink.columns.includes(name));
     return [
-      ...selected.map((name) => unseenColumnWarning(name, fields, this.#sink.columns)),
+      ...selected.map((name) => unseenColumnNote(name, fields, this.#sink.columns)),
       ...(width === 0 ? [NO_COLUMNS_NOTE] : []),
     ];
   }
@@ -155,7 +154,7 @@ class LineEncoder implements ResultEncoder {
   }
 
   warnings(): OutputWarning[] {
-    return this.#cells?.hasEscapedLineBreak === true ? [LINE_BREAK_WARNING] : [];
+    return [];
   }
 }
 
@@ -176,13 +175,6 @@ class ParquetFileEncoder extends LineEncoder {
   }
 }
 
-const LINE_BREAK_WARNING = {
-  topic: 'line breaks',
-  message: unlistedWarning(
-    'the CSV output has multi-line text written as a JSON string ("a\\nb"), because the line protocol cannot carry a line break; to keep line breaks, write the last stage with the Python package rainstorm',
-  ),
-};
-
 const NO_COLUMNS_NOTE: OutputWarning = {
   isNote: true,
   topic: 'no columns',
@@ -190,7 +182,8 @@ const NO_COLUMNS_NOTE: OutputWarning = {
     'the CSV output is empty and has no header, because no result has any fields; to always get a header, list the columns with --columns (`columns:` in a job file)',
 };
 
-function unseenColumnWarning(
+/** If the input ends like that, the job fails (`job/sink-columns.ts`). */
+function unseenColumnNote(
   column: string,
   fields: readonly string[],
   selected: readonly string[],
@@ -200,8 +193,6 @@ function unseenColumnWarning(
   const more = fields.length > FIELDS_SHOWN_MAX ? ', ...' : '';
   const shown = `${fields.slice(0, FIELDS_SHOWN_MAX).join(', ')}${more}`;
   const hint = meant === null ? '' : `; did you mean '${meant}'?`;
-  const message = unlistedWarning(
-    `the column '${column}' is empty, because no result so far has that field (their fields are: ${shown})${hint}`,
-  );
-  return { topic: `column ${column}`, message };
+  const message = `the column '${column}' is empty, because no result so far has that field (their fields are: ${shown})${hint}`;
+  return { topic: `column ${column}`, message, isNote: true };
 }

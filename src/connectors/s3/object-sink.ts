@@ -21,7 +21,8 @@ const NAME_BYTES = 80;
 
 export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
   options: sinkOptions,
-  editableOptions: ['roll', 'keyId', 'secret', 'token', 'encryption', 'kmsKey'],
+  editableOptions: ['roll', 'widen', 'keyId', 'secret', 'token', 'encryption', 'kmsKey'],
+  consentOptions: ['widen'],
   batch: rollLimits,
 
   guarantee(endpoint) {

@@ -18,6 +18,7 @@ import { type Deletions, hasKey } from './deletions.ts';
 import { withExactValues, withJsonText } from './mirrored-values.ts';
 import { parentsFirst } from './parents-first.ts';
 import type { SelfReference, SqlTable } from './sql-table.ts';
+import { rejectThousands } from './unknown-numbers.ts';
 
 /** Fewer puts do not pay for preparing a load. */
 export const LOADED_ROWS_MIN = 64;
@@ -34,6 +35,8 @@ export interface RowRules {
   readonly ofQuery?: boolean;
   /** In place of `ofQuery`: the table has no key and any number of rows, like the mirror of such a table. */
   readonly isBag?: boolean | undefined;
+  /** A string such as `1.200` may stand for 1200 (`unknown-numbers.ts`). */
+  readonly mayHaveThousands?: boolean | undefined;
 }
 
 interface IndexedRow {
@@ -47,8 +50,6 @@ interface IndexedRow {
 type Group = readonly IndexedRow[];
 
 export class BatchWriter {
-  /** Names that the caller wants to find. Each is removed when a record has that field. */
-  readonly unseen = new Set<string>();
   readonly #table: SqlTable;
   readonly #batch: DeliveryBatch;
   readonly #rules: RowRules;
@@ -66,7 +67,8 @@ export class BatchWriter {
   /** Writes the rows in order. */
   async write(): Promise<Rejection[]> {
     const { block } = this.#batch;
-    const mayLoad = this.#table.load !== undefined && !this.#hasOneRow;
+    const mayLoad =
+      this.#table.load !== undefined && !this.#hasOneRow && !this.#rules.mayHaveThousands;
     let done = 0;
     if (block !== undefined && mayLoad) {
       for (const { from, to } of longRunsOfPuts(block)) {
@@ -195,12 +197,10 @@ export class BatchWriter {
     let row = reader.read(record, block?.typesAt(index));
     if (mirrored) row = withJsonText(row);
     if (isMirror) row = withExactValues(row, record);
-    if (this.unseen.size > 0) {
-      for (const name of row.keys()) this.unseen.delete(name);
-    }
     // A query's deletion has only its key, which may be null or have no fields.
     const isQueryDeletion = ofQuery && block?.operationAt(index) === 'delete';
     if (!isQueryDeletion) this.#checkFields(row);
+    if (this.#rules.mayHaveThousands) rejectThousands(row, this.#table);
     return row;
   }
 

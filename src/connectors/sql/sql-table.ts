@@ -122,6 +122,8 @@ export interface SqlTable {
   isDenial?(error: unknown): boolean;
   /** Whether the field has a column, or can get one. The value of a generated column is accepted and not written. */
   accepts(field: string): boolean;
+  /** Whether the field has a numeric column in a user's table, which parses the text that it gets. */
+  parsesNumbers(field: string): boolean;
   /**
    * Writes the rows in order, creating the table and columns as needed.
    * @throws RowRejected, or TransactionRejected if the database has also rolled back the transaction, or BeginAgain

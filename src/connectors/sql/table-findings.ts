@@ -27,6 +27,8 @@ export interface TableFindings {
   readonly texts?: readonly string[];
   /** The numeric columns of a user's table, if it has any. They parse the text that they get. */
   readonly numbers?: readonly string[];
+  /** See `job/sink-columns.ts`. */
+  readonly foundColumns?: readonly string[];
   /** A message for each column that a view uses, and that the results would remove or give another type. */
   readonly viewProblems?: readonly string[];
   /** Why the sink cannot write the table, each with its remedy. */

@@ -4,7 +4,7 @@
  *
  * The numbers in parentheses refer to the protocol in `table-destination.ts`.
  */
-import { isFault, unlistedWarning } from '../../core/index.ts';
+import { isFault } from '../../core/index.ts';
 import { ALL_ROWS, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { DeliveryBatch, Rejection } from '../destination.ts';
@@ -29,6 +29,7 @@ import {
   takeOver,
 } from './table-owner.ts';
 import { keyColumns, PROGRESS_TABLE } from './table-settings.ts';
+import { mayMisreadThousands } from './unknown-numbers.ts';
 import { withViewMoved } from './unwritable-view.ts';
 
 /** The rejections of a transaction are held in memory until it commits. */
@@ -84,6 +85,7 @@ export class TableWriter {
       isBag,
       isMirror: apply === true,
       mirrored,
+      mayHaveThousands: context.job && mayMisreadThousands(context.job.spec, context.spec),
     };
   }
 
@@ -178,23 +180,12 @@ export class TableWriter {
     const needsSavepoints = !this.table.exists || batch.from === this.#doubtfulFrom;
     if (isSmall && !needsSavepoints) return this.#writeWithoutSavepoints(batch);
 
-    // A new table gets no column for a selected field that no result has, which deserves a warning.
-    let unseen = this.table.exists ? [] : this.context.spec.columns;
-    const rejections = await this.#inParts(batch, async (writer) => {
-      for (const name of unseen) writer.unseen.add(name);
-      const rejected = await writer.write();
-      unseen = [...writer.unseen];
-      return rejected;
-    });
+    const rejections = await this.#inParts(batch, (writer) => writer.write());
     if (rejections.length > 0) return rejections;
     await this.table.addLateKey?.();
     const declared = batch.from === 0 ? declaredRow(this.context.checked) : null;
     // The first transaction ends by adding the columns that no result has brought (10).
     if (declared !== null) await this.#preparing(() => this.table.addColumns(declared));
-    if (!this.table.exists) return [];
-    for (const name of unseen) {
-      if (!declared?.has(name)) await this.#warnOfUnseen(name);
-    }
     return [];
   }
 
@@ -287,14 +278,6 @@ export class TableWriter {
       first += block.count;
     }
     return rejections;
-  }
-
-  async #warnOfUnseen(column: string): Promise<void> {
-    const { id, url, warn } = this.context;
-    const message = unlistedWarning(
-      `${url} is created without the column '${column}', because no result so far has that field; check its name in \`columns\``,
-    );
-    await warn?.({ topic: `${id} column ${column}`, message });
   }
 
   #stepOf({ from, to }: DeliveryBatch): ProgressStep {

@@ -1,9 +1,10 @@
 /**
  * The numeric columns of a sink, which parse the text that they get and take `1.200` for a fraction.
  *
- * Release 1.0.0 did not look for them. Its jobs keep reading their sources as they began, so they warn.
+ * A job reads its sources as it began. If it did not know of such a column, it leaves the text unconverted, and the
+ * sink rejects what it would misread.
  */
-import { unlistedWarning, type Warning } from '../../core/index.ts';
+import { fault } from '../../core/index.ts';
 import {
   isTable,
   isTextColumn,
@@ -12,9 +13,14 @@ import {
   type SinkSpec,
   type SourceSpec,
 } from '../../job/index.ts';
+import { type Row, RowRejected } from '../types/row.ts';
+import type { SqlTable } from './sql-table.ts';
 import type { TableFindings } from './table-findings.ts';
 
 const NUMBER_KIND = /^(?:u?int\d+|integer|float|double|decimal)$/;
+const THOUSANDS = /^\s*[+-]?[1-9]\d{0,2}\.\d{3}\s*$/;
+const RELOAD =
+  'remove the stored rows (a query does with --replace-rows), and load them again with --restart';
 
 /** The numeric columns of a sink's table, or among its `types`, in lower case. */
 export function numbersOf({ connector, types = {} }: SinkSpec): string[] {
@@ -25,17 +31,31 @@ export function numbersOf({ connector, types = {} }: SinkSpec): string[] {
   return [...numbers, ...declared].map((name) => name.toLowerCase());
 }
 
-/** Null unless `sink` may parse a column whose decimal commas the job does not convert. */
-export function unconvertedWarning(spec: JobSpec, sink: SinkSpec): Warning | null {
-  const columns = spec.sources.flatMap(unconvertedColumns);
-  const mayParse = (name: string): boolean =>
-    hasUnknownNumbers(sink) ||
-    (sink.types !== undefined && numbersOf(sink).includes(name.toLowerCase()));
-  if (!columns.some(mayParse)) return null;
-  const problem = `${spec.name} began with release 1.0.0, and converts no decimal commas in ${columns.join(', ')}`;
-  return unlistedWarning(
-    `${problem}; if ${sink.file} stores such a column as a number, 1.200 becomes 1.2, so remove its rows there (a query does with --replace-rows), and load them again with --restart`,
-  );
+/** Whether a table may parse a column whose decimal commas the job does not convert. */
+export function mayMisreadThousands(spec: JobSpec, sink: SinkSpec): boolean {
+  return hasUnknownNumbers(sink) && spec.sources.flatMap(unconvertedColumns).length > 0;
+}
+
+/** @throws RowRejected if the table would take a string with a thousands separator for a fraction */
+export function rejectThousands(row: Row, table: SqlTable): void {
+  for (const [name, { kind, text }] of row) {
+    if (kind !== 'string' || !THOUSANDS.test(text) || !table.parsesNumbers(name)) continue;
+    throw new RowRejected(
+      `the numeric column '${name}' would take the text ${text} for a fraction, because the job converts no decimal commas there; ${RELOAD}`,
+    );
+  }
+}
+
+/** @throws CONNECTOR_FAILED if a Parquet sink declares a number for such a column */
+export function checkDeclaredNumbers(spec: JobSpec, sink: SinkSpec): void {
+  // A query may give the name of such a column to another value.
+  if (sink.format !== 'parquet' || spec.queries !== undefined) return;
+  const column = spec.sources
+    .flatMap(unconvertedColumns)
+    .find((name) => numbersOf(sink).includes(name.toLowerCase()));
+  if (column === undefined) return;
+  const problem = `its numeric column '${column}' would take 1.200 for a fraction, because the job converts no decimal commas there; ${RELOAD}`;
+  throw fault('CONNECTOR_FAILED', { url: sink.file, problem });
 }
 
 export function hasUnknownNumbers(sink: SinkSpec): boolean {

@@ -2,7 +2,7 @@
  * Checks at submission, without writing, that an existing SQLite table has the selected columns and a
  * unique key. For a query or a mirror, it also collects the findings of `sql/table-findings.ts`.
  */
-import type { SinkSpec } from '../../job/index.ts';
+import { foundColumns, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
 import { nameList } from '../sql/statements.ts';
@@ -17,6 +17,7 @@ import {
 import { findOwner } from '../sql/table-owner.ts';
 import { keyColumns } from '../sql/table-settings.ts';
 import type { SqliteTable } from './sqlite-table.ts';
+import { NUMBER_COLUMN } from './table-columns.ts';
 import { declaredKey, folded } from './table-schema.ts';
 import { viewProblems } from './views.ts';
 
@@ -33,15 +34,14 @@ interface ColumnInfo {
 }
 
 const TEXT_COLUMN = /char|clob|text|json/i;
-const NUMBER_COLUMN = /int|real|floa|doub|num|dec|money/i;
 const NESTED_RESULT = /^(?:struct|list|map)</;
 const NUMBER_RESULT = /^(?:int64|integer|double|decimal)/;
 
 /** @throws CONNECTOR_FAILED */
 export async function checkTable(context: Context, table: SqliteTable): Promise<TableFindings> {
   await table.describe();
-  if (!table.exists) return {};
   const { spec } = context;
+  if (!table.exists) return foundColumns(spec, () => false);
   const keys = keyColumns(context);
   const columns = await readColumnInfo(table);
   const plain = columns.filter(({ isGenerated, hasDefault }) => !isGenerated && !hasDefault);
@@ -54,10 +54,12 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
   const numbers = table.isOwn
     ? {}
     : numericColumns(columns, ({ type }) => NUMBER_COLUMN.test(type));
+  const found = foundColumns(spec, (name) => columns.some((column) => isSame(column.name, name)));
   const isExact = spec.apply || spec.isMaintained;
   const hasRows = async (): Promise<boolean> =>
     (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0;
-  if (!isExact && !context.takesQueryResults) return { ...numbers, hasRows: await hasRows() };
+  if (!isExact && !context.takesQueryResults)
+    return { ...numbers, ...found, hasRows: await hasRows() };
 
   const findings = findingsOf(spec, {
     id: table.id,
@@ -84,6 +86,7 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
     hasRows: await hasRows(),
     ...findings,
     ...numbers,
+    ...found,
   };
 }
 

@@ -5,6 +5,7 @@ import { hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import * as z from 'zod';
 import { fault, reasonOf } from '../../core/index.ts';
+import { foundColumns } from '../../job/index.ts';
 import type { OpeningSink } from '../capabilities/tables.ts';
 import type { Connector, SinkConnector } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
@@ -53,7 +54,13 @@ const sink: SinkConnector<object, CheckedFile> = {
     const host = hostname();
     if (context.isOnCluster) context.note(`${context.url} is written to ${path} on ${host}`);
     const isNew = context.takesQueryResults && !existing?.exists;
-    return { path, host, ...found, ...declaredColumns(context.spec), ...(isNew && { isNew }) };
+    return {
+      path,
+      host,
+      ...(found ?? foundColumns(context.spec, () => false)),
+      ...declaredColumns(context.spec),
+      ...(isNew && { isNew }),
+    };
   },
 
   async open(context, writer) {

@@ -45,6 +45,7 @@ import {
   type Column,
   type Columns,
   missingColumns,
+  NUMBER_COLUMN,
   readColumns,
   withColumnNames,
 } from './table-columns.ts';
@@ -186,6 +187,10 @@ export class SqliteTable implements SqlTable {
 
   accepts(field: string): boolean {
     return this.#isOwn || this.#columns.has(folded(field));
+  }
+
+  parsesNumbers(field: string): boolean {
+    return !this.#isOwn && NUMBER_COLUMN.test(this.#columns.get(folded(field))?.type ?? '');
   }
 
   async write(rows: readonly Row[]): Promise<void> {

@@ -4,6 +4,8 @@ import { type Field, type Row, RowRejected } from '../types/row.ts';
 import { affinityOf, type ValueColumn } from './sqlite-value.ts';
 import { folded } from './table-schema.ts';
 
+/** The declared types of the columns that parse text as numbers. */
+export const NUMBER_COLUMN = /int|real|floa|doub|num|dec|money/i;
 const COLUMNS_MAX = 2000;
 /** In `pragma_table_xinfo`, the values of `hidden` for virtual and stored generated columns. */
 const GENERATED: readonly unknown[] = [2, 3];

@@ -11,7 +11,7 @@
  */
 import { canCatchUp, sharedTargets } from '../../connectors/index.ts';
 import { type Fault, fault } from '../../core/index.ts';
-import { type JobSpec, lookedUpSources, ownsRows, sinkSpecs } from '../../job/index.ts';
+import { type JobSpec, lookedUpSources, ownsRows, sinkSpecs, withSinks } from '../../job/index.ts';
 import { destinationTaken, type Rival } from '../runs/known-jobs.ts';
 import { findingsOf } from '../runs/row-holders.ts';
 import { isQueried } from '../streams/limit-tasks.ts';
@@ -152,7 +152,7 @@ function decideSinks(
   const { history } = accepted;
   const replacing = replacingSinks(accepted.spec, role, permissions);
   const fitted = fitTables(replacing);
-  const spec = withHeldQueries(fitted.spec);
+  const spec = withHeldQueries(withEarlierRows(fitted.spec, plan));
   const previous = judgePreviousRun({ ...plan, spec }, history.previous, permissions, {
     delivered: opened.delivered,
     outputs,
@@ -168,8 +168,17 @@ function decideSinks(
     ...previous.obstacles,
   ];
   if (obstacles.length > 0) return refuse(...obstacles);
-  const notes = [...fitted.warnings, ...plan.notes];
-  return { ...plan, spec, backups: previous.backups, notes };
+  return { ...plan, spec, backups: previous.backups };
+}
+
+/** Marks the sinks whose selected columns an earlier run has had, so that this one may lack them. */
+function withEarlierRows(spec: JobSpec, { destinations }: StartPlan): JobSpec {
+  const sinks = sinkSpecs(spec).map((sink, index) => {
+    const earlier = destinations[index]?.earlier;
+    const continues = sink.columns.length > 0 && earlier?.kind === 'append' && earlier.length > 0;
+    return continues ? { ...sink, hasEarlierRows: true as const } : sink;
+  });
+  return withSinks(spec, sinks);
 }
 
 /**

@@ -2,21 +2,15 @@
  * Whether the results of a query fit a table that exists already.
  *
  * A job that replaces the rows also changes the key and the columns of a table that RainStorm created. Any other table
- * must fit the results. If a view uses a column that has to go or change its type, a new version is refused, and so
- * is a followed view, whose readers would get nulls. Any other job gets a warning, since earlier releases ran it.
+ * must fit the results. The job is refused if a view uses a column that has to go or change its type.
  */
-import { type Fault, fault, unlistedWarning, warningLine } from '../../core/index.ts';
+import { type Fault, fault } from '../../core/index.ts';
 import { isUpsert, type JobSpec, ownsRows, sinkSpecs, withSinks } from '../../job/index.ts';
 import { findingsOf, isAppendedTo } from '../runs/row-holders.ts';
 
 /** `spec`, whose sinks say how their tables change. */
-export function fitTables(spec: JobSpec): {
-  spec: JobSpec;
-  obstacles: Fault[];
-  warnings: string[];
-} {
+export function fitTables(spec: JobSpec): { spec: JobSpec; obstacles: Fault[] } {
   const obstacles: Fault[] = [];
-  const warnings: string[] = [];
   const sinks = sinkSpecs(spec).map((sink) => {
     const url = sink.file;
     const { misfit, viewProblems = [], obstacles: found = [], deletionProblem } = findingsOf(sink);
@@ -24,11 +18,8 @@ export function fitTables(spec: JobSpec): {
     const refusals =
       isReplaced && deletionProblem !== undefined ? [...found, deletionProblem] : found;
     for (const problem of refusals) obstacles.push(fault('CONNECTOR_FAILED', { url, problem }));
-    for (const problem of isReplaced ? viewProblems : []) {
-      if (spec.replaces === undefined && sink.view === undefined)
-        warnings.push(warningLine(unlistedWarning(`in ${url}, ${problem}`)));
-      else obstacles.push(fault('TABLE_MISFIT', { url, problem }));
-    }
+    for (const problem of isReplaced ? viewProblems : [])
+      obstacles.push(fault('TABLE_MISFIT', { url, problem }));
     if (isReplaced && misfit?.reshapedTo) return { ...sink, reshapedTo: misfit.reshapedTo };
     const problem = misfit?.ofKey ?? (isReplaced ? misfit?.ofColumns : undefined);
     const mayReshape = misfit?.reshapedTo && spec.savepoint === undefined && !isAppendedTo(sink);
@@ -39,7 +30,7 @@ export function fitTables(spec: JobSpec): {
       obstacles.push(fault('TABLE_MISFIT', { url, problem: problem + remedy }));
     return sink;
   });
-  return { spec: withSinks(spec, sinks), obstacles, warnings };
+  return { spec: withSinks(spec, sinks), obstacles };
 }
 
 /** A rebuild that only upserts finds the rows of `old` by their keys. Only an integer is sure to stay the same key in a wider type. */

@@ -107,7 +107,8 @@ async function describe(
     written !== null && definition !== null && differInAccess(written.spec, definition);
   const resumes = command.verb === 'run' && isResting(view.state) && (isSame || hasOtherAccess);
   const updates = command.verb === 'update' && plan.spec.code?.id !== command.id;
-  const isEditable = definition !== null && !command.restart && hasMovableEndpoints(plan.spec);
+  const isEditable =
+    definition !== null && !command.restart && (hasOtherAccess || hasMovableEndpoints(plan.spec));
   return {
     view,
     plan,

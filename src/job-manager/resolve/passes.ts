@@ -22,7 +22,6 @@ import {
   draftsSchema,
   isTable,
   type JobSpec,
-  notesOnLostTypes,
   notesOnServerViews,
   resolveDelivery,
   resolveKeys,
@@ -125,13 +124,12 @@ const PASSES: readonly Pass[] = [
   completeSinks,
   checkOutputs,
   reading(checkUnitsOfSources),
-  reading(({ spec, job }) => withSourceTypes(spec, bundledOf(spec, job.commands))),
+  reading(({ spec, job }) => ({ spec: withSourceTypes(spec, bundledOf(spec, job.commands)) })),
   reading(checkNamedFields),
   reading(({ spec, input }) => ({ spec: withSharedCommits({ id: input.id, spec }) })),
   reading(({ spec, input: { id } }) => ({
     notes: [...notesOnSeparateCommits({ id, spec }), ...warningsOfCascades({ id, spec })],
   })),
-  reading(({ spec }) => ({ notes: notesOnLostTypes(spec) })),
   reading(({ spec }) => ({ notes: notesOnServerViews(spec) })),
 ];
 

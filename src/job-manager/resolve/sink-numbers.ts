@@ -4,9 +4,9 @@
  */
 import {
   hasUnknownNumbers,
+  mayMisreadThousands,
   numbersOf,
   type TableFindings,
-  unconvertedWarning,
 } from '../../connectors/index.ts';
 import { type JobSpec, type SourceSpec, sinkSpecs, withSinks } from '../../job/index.ts';
 
@@ -40,9 +40,9 @@ export function withSinkNumbers(checked: JobSpec): JobSpec {
   return { ...spec, sources: spec.sources.map((source) => withParsedColumns(source, names)) };
 }
 
-/** Records that a table has no numeric columns, where `unconvertedWarning` would otherwise apply. */
+/** Records that a table has no numeric columns, where `mayMisreadThousands` would otherwise apply. */
 function withKnownNumbers(spec: JobSpec): JobSpec {
-  if (sinkSpecs(spec).every((sink) => unconvertedWarning(spec, sink) === null)) return spec;
+  if (!sinkSpecs(spec).some((sink) => mayMisreadThousands(spec, sink))) return spec;
   const sinks = sinkSpecs(spec).map((sink) => {
     if (sink.connector === undefined || !hasUnknownNumbers(sink)) return sink;
     const checked = { ...(sink.connector.checked as TableFindings), numbers: [] };

@@ -8,7 +8,6 @@
  */
 
 import { mapLeaves, unambiguous } from '../../connectors/index.ts';
-import { unlistedWarning, warningLine } from '../../core/index.ts';
 import {
   type DataType,
   DECIMAL_DIGITS_MAX,
@@ -40,11 +39,7 @@ const WIDER: Partial<Record<DataType['kind'], DataType>> = {
 };
 
 /** @param bundled by stage, the name of its bundled operator */
-export function withSourceTypes(
-  spec: JobSpec,
-  bundled: readonly (string | null)[],
-): { readonly spec: JobSpec; readonly notes: string[] } {
-  const notes = new Set<string>();
+export function withSourceTypes(spec: JobSpec, bundled: readonly (string | null)[]): JobSpec {
   const sinks = sinksOf({ id: '', spec }).map((output): SinkSpec => {
     const { sink } = output;
     const hasColumns = sink.format === 'parquet' || isTable(sink);
@@ -64,16 +59,16 @@ export function withSourceTypes(
     if (hasOnlyRows && keepsRecords(output, bundled)) {
       return { ...sink, sourceTypes: formatted(types), keepsRecords: true };
     }
-    const note = hasColumns && !spec.queries?.length ? noteOnAmbiguous(sink, sources) : null;
-    if (note !== null) notes.add(note);
+    const untypedColumns = hasColumns && !spec.queries?.length ? untypedIn(sink, sources) : [];
     // A step may compute larger numbers later, when the files that are already written cannot be widened.
     const writesManyFiles = sink.format === 'parquet' && sink.connector !== undefined;
     if (writesManyFiles) {
       for (const [name, type] of types) types.set(name, widened(type));
     }
-    return { ...sink, sourceTypes: formatted(types) };
+    const untyped = untypedColumns.length > 0 && { untypedColumns };
+    return { ...sink, sourceTypes: formatted(types), ...untyped };
   });
-  return { spec: withBoundColumns(withSinks(spec, sinks)), notes: [...notes] };
+  return withBoundColumns(withSinks(spec, sinks));
 }
 
 function widened(type: DataType): DataType {
@@ -165,20 +160,8 @@ function withDecimals(sink: SinkSpec, types: ReadonlyMap<string, DataType>): Sin
   return applies ? { ...sink, sourceTypes: formatted(decimals) } : sink;
 }
 
-function noteOnAmbiguous(
-  { columns, types = {} }: SinkSpec,
-  sources: readonly SourceSpec[],
-): string | null {
-  const names = sources
-    .flatMap((source) => (source.typed ? [] : ambiguousColumns(source.types)))
-    .filter(
-      (name) => !Object.hasOwn(types, name) && (columns.length === 0 || columns.includes(name)),
-    );
-  if (names.length === 0) return null;
-  const listed = [...new Set(names)].map((name) => `'${name}'`).join(', ');
-  return warningLine(
-    unlistedWarning(
-      `the steps get the bytes or durations in ${listed} as base64 text or integers, which a new output column stores as such; to keep their types, read the source with typed=True`,
-    ),
-  );
+/** The ambiguous columns that the sink may store, and that its steps get in their plain form. */
+function untypedIn({ columns }: SinkSpec, sources: readonly SourceSpec[]): string[] {
+  const names = sources.flatMap((source) => (source.typed ? [] : ambiguousColumns(source.types)));
+  return [...new Set(names)].filter((name) => columns.length === 0 || columns.includes(name));
 }

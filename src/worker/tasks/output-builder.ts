@@ -12,7 +12,7 @@
  */
 import type { InputNames } from '../../connectors/index.ts';
 import { fault, truncate } from '../../core/index.ts';
-import { sinkFeeds, stageSpecOf, taskName } from '../../job/index.ts';
+import { absentCount, sinkFeeds, stageSpecOf, taskName } from '../../job/index.ts';
 import {
   type AnswerFault,
   countBoundaries,
@@ -94,7 +94,7 @@ export class OutputBuilder {
     this.#sendsRowGroups = feeds.some(({ encoding }) => encoding === 'parquet');
   }
 
-  /** @throws OPERATOR_PROTOCOL, RESULT_LACKS_KEY, RESULT_WITHOUT_FIELDS */
+  /** @throws OPERATOR_PROTOCOL, RESULT_LACKS_KEY, RESULT_UNTYPED, RESULT_WITHOUT_FIELDS */
   build({ shape, ...answered }: Answered & { readonly shape: OutputShape }): Promise<BuiltOutputs> {
     if (shape.kind === 'lines') return this.#formatForSink(answered, shape);
     const { partOutputs } = this.#options;
@@ -155,12 +155,24 @@ export class OutputBuilder {
     if (result.kind === 'mismatch') throw await this.#invalidAnswer(answered.block, result);
     const { bytes, compressed, lines: out, filtered, missing, rejected } = result;
     const outputs = bytes.length === 0 ? [] : [{ port: 0, count: out, bytes, compressed }];
-    if (!this.#isPassThrough) return { outputs, out, filtered, missing, rejected };
+    const absent = nonZeroCounts(
+      Object.fromEntries((result.absent ?? []).map((name) => [absentCount(name), out])),
+    );
+    if (!this.#isPassThrough)
+      return {
+        outputs,
+        out,
+        filtered,
+        missing,
+        rejected,
+        ...(absent.length > 0 && { counted: absent }),
+      };
 
     // A pass-through stage filters nothing, so any input without a result is the boundary of a transaction.
     const extraGroupRows = mayBeEncoded ? countExtraGroupRows(answers) : 0;
     const boundaries = extraGroupRows === 0 ? filtered : inputCount + extraGroupRows - out;
-    const counted = nonZeroCounts({ marks: boundaries, boundaries, packed: extraGroupRows });
+    const marks = nonZeroCounts({ marks: boundaries, boundaries, packed: extraGroupRows });
+    const counted = [...marks, ...absent];
     const built = { outputs, out, filtered: boundaries, missing, rejected };
     return { ...built, ...(counted.length > 0 && { counted }) };
   }
@@ -259,6 +271,8 @@ export class OutputBuilder {
   async #invalidAnswer(block: Uint8Array, found: AnswerFault): Promise<Error> {
     const failed = { stage: this.#taskName, result: truncate(found.line, RESULT_CHARS_MAX) };
     if (found.lacksFields === true) return fault('RESULT_WITHOUT_FIELDS', failed);
+    if (found.untypedColumn !== undefined)
+      return fault('RESULT_UNTYPED', { stage: this.#taskName, column: found.untypedColumn });
     if (found.lacksKey !== undefined)
       return fault('RESULT_LACKS_KEY', { ...failed, field: String(found.lacksKey) });
     return fault('OPERATOR_PROTOCOL', {

@@ -10,6 +10,8 @@ export type OutputShape =
       readonly columns: readonly string[];
       readonly objectsOnly?: boolean;
       readonly formulaColumns?: readonly string[];
+      readonly expectedColumns: readonly string[];
+      readonly undecidedColumns: readonly string[];
       readonly log: LogFormat;
       readonly controls: boolean;
       readonly compressesCopy: boolean;

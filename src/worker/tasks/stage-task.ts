@@ -58,7 +58,6 @@ import { StageLag } from './stage-lag.ts';
 import { StageMeter } from './stage-meter.ts';
 import { makeStageOperator } from './stage-operator.ts';
 import { StagePause } from './stage-pause.ts';
-import { warnOfUnconvertedText } from './store-warnings.ts';
 import type { Task, TaskContext, TaskState } from './task-context.ts';
 import { openInputs } from './task-inputs.ts';
 import { TaskLife } from './task-life.ts';
@@ -246,7 +245,6 @@ export class StageTask implements Task {
     const outputs = await openOutputs(this.#context, events, this.#retries);
     this.#life.own(() => outputs.close());
     this.#backpressure.opened(outputs);
-    if (await warnOfUnconvertedText(this.#context)) this.#meter.warnings += 1;
     this.#external = await openTaskSink(this.#context, events);
     this.#life.own(() => this.#external?.close());
     this.#lag = StageLag.of(this.#context, outputs.ports, this.#external);

@@ -3,13 +3,14 @@
  * earlier attempts left undelivered.
  */
 
-import { openSink, type Sink } from '../../connectors/index.ts';
+import { checkDeclaredNumbers, openSink, type Sink } from '../../connectors/index.ts';
 import { failpoint } from '../../core/index.ts';
 import type { FileWriter } from '../../hydfs/index.ts';
 import {
   canMoveState,
   consumerTasks,
   deadLettersFileName,
+  expectedColumns,
   isLastStage,
   isRemovedStage,
   isStateful,
@@ -23,6 +24,7 @@ import {
   type TaskRetries,
   takesControlLines,
   taskWriterName,
+  undecidedColumns,
   walFileName,
 } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
@@ -332,6 +334,7 @@ function withoutInput(recovered: RecoveredInputs): RecoveredInputs {
 function sinkShape({ plan, attempt }: TaskContext): OutputShape {
   const output = sinkAt(plan, attempt.stage);
   const { format, columns, header, keyBy, apply, ofQuery } = output.sink;
+  checkDeclaredNumbers(plan.spec, output.sink);
   const controls = takesControlLines(output);
   const { exactlyOnce, dataFormat } = plan.spec;
   const compressesCopy = exactlyOnce && isStateful(plan, attempt.stage) && dataFormat !== undefined;
@@ -351,6 +354,8 @@ function sinkShape({ plan, attempt }: TaskContext): OutputShape {
     controls,
     compressesCopy,
     omitsKeys,
+    expectedColumns: expectedColumns(output),
+    undecidedColumns: undecidedColumns(output.sink),
     ...keys,
     ...formulas,
   } as const;

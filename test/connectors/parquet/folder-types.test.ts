@@ -72,10 +72,17 @@ test('files that disagree on a unit which the first file lacks fail the job', as
   const fs = await openFiles(simDisk().mount());
   t.teardown(() => fs.close());
   const sources = [{ file: 'in', pattern: true, types: { v: 'null' } }];
-  const plan = { id: 'j', spec: { sources } } as never;
+  const stages = [{ name: 's', protocol: 'text', from: [] }];
+  const planWith = (format: string) =>
+    ({ id: 'j', spec: { sources, stages, sink: { file: 'out', format, columns: [] } } }) as never;
+  const plan = planWith('value');
   const warn = (warning) => storeWarnings(fs, 'j', [warning]);
   const open = (v: string) => checkLateDurations({ plan, index: 0, fs, warn }, 'later', { v });
   for (const type of ['duration(s)', 'null', 'duration(s)']) await open(type);
   t.is((await readWarnings(fs, 'j')).length, 1);
   await t.throwsAsync(open('duration(ms)'), { code: 'PARQUET_UNITS_DIFFER' });
+  const copying = { plan: planWith('parquet'), index: 0, fs, warn };
+  await t.throwsAsync(checkLateDurations(copying, 'later', { v: 'duration(s)' }), {
+    code: 'PARQUET_UNIT_LATE',
+  });
 });

@@ -127,9 +127,11 @@ testUnless(toolsMissing, 'a copy of a Parquet file keeps every type', async (t) 
     `import rainstorm\nrows = rainstorm.jsonl()\nrows.${step}(lambda row: row)\nrows.run()\n`;
   const run = ['run', 'pass.py', 'none.parquet', '--to', 'passed.parquet'];
   place.write('pass.py', script('transform'));
-  t.regex(oneLine((await place.run(run)).stderr), /in 'bytes' as base64.*typed=True/);
+  const untyped = await place.run(run);
+  t.is(untyped.code, 1);
+  t.regex(oneLine(untyped.stderr), /bytes or durations in 'bytes'.*typed=True/);
   place.write('pass.py', script('filter'));
-  const filtered = await place.run(run);
+  const filtered = await place.run([...run, '--restart']);
   t.deepEqual([filtered.code, filtered.stderr.includes('base64')], [0, false]);
 });
 

@@ -160,7 +160,7 @@ testUnless(toolsMissing, 'each Parquet column gets a type that holds its values'
   await write(late, [long, long, '{"n":0.5,"__proto__":"late","none":null}']);
   const columns = ['geo.city', 'a.b', 'typo'];
   const warnings = await write(selected, ['{"a.b":1,"geo":{"city":"Köln"},"x":2}'], { columns });
-  t.regex(warnings.join(), /no result has the field 'typo'/);
+  t.regex(warnings.join(), /no result so far has the field 'typo'/);
   await write(empty, [], { types: { id: 'int64' } });
 
   const tables = await readTables(typed, late, selected, empty);

@@ -21,10 +21,6 @@ async function shownTypes(archive: MemoryArchive) {
   return Object.fromEntries(columns.map(({ name, type }) => [name, type]));
 }
 
-function conflicts(...jobs: MemoryArchive[]) {
-  return jobs.flatMap(({ warnings }) => warnings.filter((text) => text.includes('another job')));
-}
-
 test('queries that take turns choose the same types as runs that follow each other', async (t) => {
   const values = [
     [true, 'boolean'],
@@ -44,7 +40,6 @@ test('queries that take turns choose the same types as runs that follow each oth
     }
     t.deepEqual(await shownTypes(jobs[0]), await shownTypes(serial));
     t.deepEqual(await jobs[0].rows(), await serial.rows());
-    t.deepEqual(conflicts(serial, ...jobs), []);
   }
 });
 
@@ -57,7 +52,6 @@ test('readers see the columns and members that two jobs add at the same moment',
   ]);
   const p = 'struct<m:double,n:double>';
   t.deepEqual(await shownTypes(one), { id: 'int64', a: 'int64', b: 'int64', p });
-  t.deepEqual(conflicts(one, other), []);
 });
 
 test('the new first partition of a backfill shows a column that the live job has added', async (t) => {
@@ -89,7 +83,6 @@ test("a Python job's row is rejected if its type conflicts with that of another 
     const kept = await other.append([{ x: second }], {});
     t.deepEqual(kept, fits ? [{ x: second }] : []);
     t.deepEqual(await one.rows(), [{ x: first }, ...kept]);
-    t.deepEqual(conflicts(other), []);
   }
 });
 
@@ -104,4 +97,29 @@ test('a part that is deleted after it was listed does not fail the job', async (
   await other.append([{ x: 2 }], { x: 'int64' });
   t.deepEqual(await one.rows(), [{ x: 1 }, { x: 2 }]);
   t.regex(other.warnings[0], /may get other column types/);
+});
+
+test('a column becomes text only with widen=text', async (t) => {
+  const archive = new MemoryArchive();
+  await archive.startRun('SQL', {}, {});
+  await archive.append([{ x: 7 }], { x: 'int64' });
+  const message = /type of 'x' \(int64 to string\).*widen=text/;
+  await t.throwsAsync(archive.append([{ x: 'free' }], { x: 'string' }), { message });
+  t.deepEqual(await shownTypes(archive), { x: 'int64' });
+  t.deepEqual(await archive.rows(), [{ x: 7 }]);
+});
+
+test('a job stores no part with a declared type that conflicts with that of another job', async (t) => {
+  const [one, other] = await twoJobs('Python');
+  await other.startRun('Python', { types: { x: 'boolean' } });
+  await one.append([{ x: 7 }], {});
+  const message = /'x' as boolean, but another job has written it as int64/;
+  await t.throwsAsync(other.append([{ x: true }], {}), { message });
+  t.deepEqual(await one.rows(), [{ x: 7 }]);
+});
+
+test('conflicting columns that two jobs add at the same moment fail a job', async (t) => {
+  const [one, other] = await twoJobs('Python');
+  const both = Promise.all([one.append([{ x: 7 }], {}), other.append([{ x: true }], {})]);
+  await t.throwsAsync(both, { message: /another job has written it as/ });
 });

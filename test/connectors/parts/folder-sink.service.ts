@@ -250,18 +250,36 @@ test('a pattern leaves out the parts in the folder that its job writes', async (
   );
 });
 
+test('a load that would turn a column into text fails, and resumes with widen=text', async (t) => {
+  const place = new Place(t);
+  const load = (options = '') => [
+    'sql',
+    "FROM 'in/*.csv'",
+    '-o',
+    `archive/?again=new-files${options}`,
+    '--format',
+    'parquet',
+  ];
+  place.write('in/a.csv', 'id,x\n1,5\n');
+  await place.done(t, load());
+  place.write('in/b.csv', 'id,x\n2,free\n');
+  const failed = await place.run(load());
+  t.is(failed.code, 1);
+  t.regex(failed.stderr, /widen=text/);
+  await place.done(t, load('&widen=text'));
+  const { stdout } = await place.run(['sql', "SELECT x FROM 'archive/' ORDER BY id"]);
+  t.is(stdout, '{"x":"5"}\n{"x":"free"}\n');
+});
+
 testUnless(toolsMissing, 'nested fields widen, and the archive stays readable', async (t) => {
   const place = new Place(t);
   const append = (name: string, lines: string[], ...flags: string[]): Promise<string> => {
     place.write(name, `${lines.join('\n')}\n`);
-    const to = ['--to', 'archive/?again=append', '--format', 'parquet'];
+    const to = ['--to', 'archive/?again=append&widen=text', '--format', 'parquet'];
     return place.done(t, ['sql', `FROM '${name}'`, ...to, ...flags]);
   };
   await append('a.jsonl', ['{"id":1,"p":{"price":5,"big":9007199254740993,"items":[{"n":1}]}}']);
-  const widened = await append('b.jsonl', [
-    '{"id":2,"p":{"price":2.5,"big":0.5,"items":[{"n":1.5,"size":"L"}]}}',
-  ]);
-  t.regex(widened, /changed their type: 'p\.big' \(int64 to string\);/);
+  await append('b.jsonl', ['{"id":2,"p":{"price":2.5,"big":0.5,"items":[{"n":1.5,"size":"L"}]}}']);
   // The warning about a new member recommends this declaration.
   const asJson = ['{"id":3,"p":{"price":1,"big":7,"coupon":"A"}}'];
   await append('c.jsonl', asJson, '--types', 'p=JSON');
@@ -284,8 +302,7 @@ testUnless(toolsMissing, 'nested fields widen, and the archive stays readable', 
   t.deepEqual(await read(), expected);
 
   // A value of another shape costs the column its type, but no row.
-  const reshaped = await append('d.jsonl', ['{"id":4,"p":[1]}', '{"id":5,"p":"none"}']);
-  t.regex(reshaped, /changed their type: 'p' \(struct<.*> to json\);/);
+  await append('d.jsonl', ['{"id":4,"p":[1]}', '{"id":5,"p":"none"}']);
   t.deepEqual((await read()).slice(3), [
     { id: 4, p: [1] },
     { id: 5, p: 'none' },

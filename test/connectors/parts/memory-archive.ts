@@ -21,13 +21,17 @@ export class MemoryArchive implements PartStore {
   }
 
   /** Starts a job, which knows the columns only from the parts. */
-  async startRun(writer: 'SQL' | 'Python', settings = {}): Promise<void> {
+  async startRun(
+    writer: 'SQL' | 'Python',
+    settings = {},
+    options: object = { widen: 'text' },
+  ): Promise<void> {
     runs += 1;
     const context = {
       url: 'archive/',
       id: `${String(runs).padStart(32, '0')}_k`,
       spec: { format: 'parquet', again: 'append', columns: [], ...settings },
-      options: {},
+      options,
       signal: new AbortController().signal,
       warn: ({ message }: { message: string }) => this.warnings.push(message),
       takesQueryResults: writer === 'SQL',

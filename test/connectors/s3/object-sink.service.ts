@@ -65,7 +65,7 @@ async function run(
     ...{ file: url, format: 'parquet', again: 'append', header: { columns: [], newFields: 'add' } },
     ...settings,
   };
-  const options = sinkOptions.parse({ endpoint });
+  const options = sinkOptions.parse({ endpoint, widen: 'text' });
   const takesQueryResults = typeof records[0] !== 'string';
   const context = {
     ...contextOf(KEYS),
@@ -159,10 +159,7 @@ testUnless(toolsMissing, 'a Parquet column follows the wider type of its query',
   const results = (...pairs: readonly (readonly [unknown, string])[]): Typed[] =>
     pairs.map(([x, type]) => [JSON.stringify({ x }), { x: type }]);
   const texts = results([7, 'int64'], [2.5, 'double'], ['free', 'string']);
-  t.regex(
-    String(await run(endpoint, ['text', '0'], texts)),
-    /changed their type: 'x' \(double to string\);/,
-  );
+  t.deepEqual(await run(endpoint, ['text', '0'], texts), []);
   t.deepEqual(await run(endpoint, ['text', '1'], results(['2.50', 'string'])), []);
   const times = results(['2026-03-01', 'date'], ['2026-03-01T10:00:00', 'timestamp']);
   t.deepEqual(await run(endpoint, ['time', '0'], times), []);

@@ -145,10 +145,9 @@ stages: [{ name: copy, type: transform, run: identity }]
 sink: { url: 'sqlite:out.db/job_file', columns: [km, trip, drivr] }
 `,
   );
-  const said = await place.done(t, ['run', file]);
-  t.deepEqual(said.match(/created without the column '\w+'/g), [
-    "created without the column 'drivr'",
-  ]);
+  const misspelled = await place.run(['run', file]);
+  t.is(misspelled.code, 1);
+  t.regex(misspelled.stderr, /has the field 'drivr'/);
   for (const table of ['declared', 'in_url', 'flag', 'job_file']) {
     t.deepEqual(await sqlite(place.path('out.db'), `SELECT * FROM ${table}`), ['12|7']);
   }

@@ -23,32 +23,10 @@ export const receivingWarnings: Readonly<Record<string, string>> = {
  * or a refusal.
  */
 export const unlistedWarnings: Readonly<Record<string, readonly string[]>> = {
-  'src/connectors/kafka/sink/sink-schemas.ts': [
-    'keys are plain text, although the registry has a schema for them',
-  ],
-  'src/connectors/parquet/late-durations.ts': ['durations of a later file become bare integers'],
-  'src/connectors/parquet/output-schema.ts': ['a misspelled column of a Parquet file is all null'],
-  'src/connectors/parts/schema-part.ts': [
-    'a column is text in later parts, and has another type in earlier ones',
-    'two jobs write one column of a folder with conflicting types',
-  ],
   'src/connectors/paths/bookkeeping.ts': [
     'a file that other readers skip as bookkeeping is read as data',
   ],
-  'src/connectors/results/result-encoder.ts': [
-    'multi-line text of the line protocol reaches a CSV file as a JSON string',
-    'a misspelled column of a CSV file is empty',
-  ],
   'src/connectors/sets/set-source.ts': ['a removed file counts as read, judging only by its size'],
-  'src/connectors/sql/table-writer.ts': ['a table is created without a misspelled column'],
-  'src/connectors/sql/unknown-numbers.ts': ['a job of release 1.0.0 stores 1.200 as 1.2'],
-  'src/job-manager/decide/table-shapes.ts': [
-    'a table keeps an outdated column or type, because a view uses it',
-  ],
-  'src/job-manager/resolve/source-types.ts': [
-    'bytes and durations become base64 text and integers in a new column',
-  ],
-  'src/job/sink-feeds.ts': ['dates, decimals and bytes lose their types in a shared sink'],
 };
 
 export interface WarningRules {

@@ -100,7 +100,7 @@ const SINK_JOBS: Record<string, (spec: JobSpec) => SinkSpec> = {
   'declared types': (spec) =>
     resolveParquetSinks({ ...spec, sink: { ...spec.sink, types: TYPES } }).sink,
   'typed source': (spec) =>
-    withSourceTypes({ ...spec, sources: [{ ...spec.sources[0], types: TYPES }] }, [null]).spec.sink,
+    withSourceTypes({ ...spec, sources: [{ ...spec.sources[0], types: TYPES }] }, [null]).sink,
   'keyless mirror': (spec) => {
     const connector = { kind: 'postgres', options: {}, checked: KEYLESS };
     const sources = [{ ...spec.sources[0], file: 'postgres://app@db/shop/in', connector }];
@@ -129,7 +129,7 @@ function decideSource(file: string, follow: boolean): object {
     { file, follow, types: { ...TYPES, b: 'binary(hex)' } },
     { file: 'sqlite:a.db/t' },
   );
-  const { spec } = withSourceTypes(given, [null]);
+  const spec = withSourceTypes(given, [null]);
   const [source] = spec.sources;
   return {
     stored: storedSpec(spec).sources,

@@ -105,7 +105,8 @@ table = 'sqlite:shop.db/names?keep=last&keyBy=id'
 rainstorm.sql("FROM 'in.csv'").to(table).to('out.tsv').to_parquet('out')
 rainstorm.jsonl().to(table).run()""")
         row = '{"id": 1, "name": "new"}\n'
-        done = subprocess.run([sys.executable, '-B', 'job.py'], input=row, capture_output=True, text=True)
+        command = [sys.executable, '-B', 'job.py', '--overwrite']
+        done = subprocess.run(command, input=row, capture_output=True, text=True)
         self.assertEqual((done.stderr, done.stdout), ('', row))
         self.assertEqual(Path('out.tsv').read_text(), 'id\tname\n1\told\n2\tkept\n')
         self.assertEqual(Path('out').read_bytes()[-4:], b'PAR1')
@@ -134,7 +135,8 @@ rainstorm.jsonl().to(table).run()""")
     def test_a_failed_run_keeps_the_file_that_the_engine_would_replace(self):
         Path('out.tsv').write_text('earlier')
         program = "import rainstorm; rainstorm.lines().transform(lambda line: 1 / 0).run(output='out.tsv')"
-        done = subprocess.run([sys.executable, '-Bc', program], input='a\n', capture_output=True, text=True)
+        command = [sys.executable, '-Bc', program, '--overwrite']
+        done = subprocess.run(command, input='a\n', capture_output=True, text=True)
         self.assertIn('ZeroDivisionError', done.stderr)
         self.assertEqual((done.returncode, Path('out.tsv').read_text()), (1, 'earlier'))
         self.assertEqual(sorted(os.listdir()), ['out.tsv', 'shop.db', 'tmp'])

@@ -85,6 +85,27 @@ class Programs(unittest.TestCase):
         self.assertEqual(self.python('job.py', 'stops.txt', '-o', 'out.txt', '--overwrite'), (0, ''))
         self.assertEqual((self.path / 'out.txt').read_text(), 'pier\n')
 
+    def test_a_program_replaces_only_the_file_that_it_has_left(self):
+        self.write('job.py', "import rainstorm\nrainstorm.lines('stops.txt').to('out.txt')\nrainstorm.run()")
+        self.assertEqual(self.python('job.py'), (0, ''))
+        self.write('stops.txt', 'quay\n')
+        self.assertEqual(self.python('job.py'), (0, ''))
+        self.write('other.py', "import rainstorm\nrainstorm.lines('job.py').run(output='out.txt')")
+        self.assertIn('out.txt already exists', self.python('other.py')[1])
+        self.assertEqual((self.path / 'out.txt').read_text(), 'quay\n')
+        self.write('out.txt', 'edited\n')
+        self.assertIn('out.txt already exists', self.python('job.py')[1])
+        self.assertEqual((self.path / 'out.txt').read_text(), 'edited\n')
+        self.assertEqual(self.python('job.py', '--overwrite'), (0, ''))
+
+    def test_a_column_that_no_result_has_leaves_no_file(self):
+        self.write('in.jsonl', '{"id": 1}\n')
+        self.write('job.py', "import rainstorm\nrainstorm.jsonl('in.jsonl').to('o.csv', columns='ID')\nrainstorm.run()")
+        code, said = self.python('job.py')
+        self.assertEqual(code, 1)
+        self.assertIn("no result has the field 'ID'", said)
+        self.assertFalse((self.path / 'o.csv').exists())
+
     def test_branches_are_written_one_after_another(self):
         lines = (
             "import rainstorm\nstops = rainstorm.lines('stops.txt')",

@@ -13,7 +13,7 @@ import { isPattern } from '../client/topic-pattern.ts';
 import { type CheckedSink, transactionalId } from './kafka-destination.ts';
 import { warningWithoutRead } from './markers.ts';
 import { OutputTopics, replicasOf } from './output-topics.ts';
-import { checkSchemas, warningOfPlainKeys } from './sink-schemas.ts';
+import { checkSchemas } from './sink-schemas.ts';
 
 type Sink = Endpoint<KafkaSinkOptions, SinkSpec>;
 type Context = CheckContext<KafkaSinkOptions, SinkSpec>;
@@ -51,8 +51,8 @@ function problemOfMessages({ options, spec }: Sink): string | null {
   if (spec.header !== undefined) {
     return 'messages cannot share a CSV header; write JSON, or return each row as text';
   }
-  if (spec.keyBy.length > 0 && formatsOf(options, 'text').key !== 'text') {
-    return 'keyBy makes text keys; for another keyFormat, write envelopes with a key';
+  if (spec.keyBy.length > 0 && !['text', 'schema'].includes(formatsOf(options, 'text').key)) {
+    return 'keyBy makes keys as text or with a schema; for another keyFormat, write envelopes with a key';
   }
   return null;
 }
@@ -66,7 +66,6 @@ export async function checkSink(context: Context, cluster: Cluster): Promise<Che
   }
   const isUnreadable = warnings.some((warning) => warning !== null);
   const schemaIds = await checkSchemas(context, topic.name);
-  warnings.push(await warningOfPlainKeys(context, topic.name));
   for (const warning of warnings) if (warning !== null) context.note(warningLine(warning));
   const checked = { cluster: cluster.known, schemaIds, ...(isUnreadable && { isUnreadable }) };
   if (!(context.spec.apply || context.spec.isMaintained)) return checked;

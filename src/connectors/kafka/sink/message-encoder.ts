@@ -10,8 +10,10 @@ import {
   avroRows,
   bytesOf,
   bytesOfText,
+  FieldPath,
   type KernelPool,
   KeyFields,
+  member,
 } from '../../../kernels/index.ts';
 import type { ConnectorContext } from '../../connector.ts';
 import type { ResultBlock } from '../../result-block.ts';
@@ -44,6 +46,7 @@ export class MessageEncoder {
   readonly #formats: Record<Part, DataFormat>;
   readonly #schemas: Schemas;
   readonly #keyFields: KeyFields | null;
+  readonly #keyPaths: readonly FieldPath[];
   /** A header that was copied from another message would override the schema id that is written. */
   readonly #staleHeaders: readonly string[];
   readonly #reader: RowReader;
@@ -56,11 +59,12 @@ export class MessageEncoder {
     this.#isEnvelope = options.envelope === true;
     this.#hasPattern = isPattern(parseUrl(url).topic);
     this.#topicField = options.topicField;
-    this.#formats = formatsOf(options, 'text');
+    this.#formats = { ...formatsOf(options, 'text'), ...(schemas.key && { key: 'schema' }) };
     this.#schemas = schemas;
     this.#reader = new RowReader(spec);
     this.#staleHeaders = (Object.keys(schemas) as Part[]).map(schemaHeader);
     this.#keyFields = spec.keyBy.length === 0 ? null : new KeyFields(spec.keyBy);
+    this.#keyPaths = spec.keyBy.map((field) => new FieldPath(field));
   }
 
   /** True if `encode` would make each of these results the value of a message without a key. */
@@ -175,7 +179,22 @@ export class MessageEncoder {
       (field, i) => fields.missing[i] > 0 && field !== NO_FIELD,
     );
     if (lacking !== undefined) throw new BadData(`the result lacks the field ${lacking} of keyBy`);
-    return Buffer.from(fields.from.bytes.subarray(fields.at, fields.end));
+    if (this.#schemas.key === undefined || this.#spec.keyBy[0] === NO_FIELD)
+      return Buffer.from(fields.from.bytes.subarray(fields.at, fields.end));
+    // A tombstone has no types, and must get the same key.
+    return within('key', () => this.#framed('key', this.#keyJson(value), { types: '', path: [] }));
+  }
+
+  /** The fields of `keyBy` as an object, or the only one itself if the key's schema has no fields. */
+  #keyJson(value: Buffer): Buffer {
+    const { keyBy } = this.#spec;
+    const texts = this.#keyPaths.map((path) => {
+      if (!path.find(value, 0, value.length)) throw new BadData('the result is not JSON');
+      return value.toString('utf8', member.at, member.end);
+    });
+    if (texts.length === 1 && !this.#schemas.key?.hasFields) return Buffer.from(texts[0]);
+    const members = texts.map((text, i) => `${JSON.stringify(String(keyBy[i]))}:${text}`);
+    return Buffer.from(`{${members.join(',')}}`);
   }
 }
 

@@ -1,5 +1,5 @@
 /** The schemas with which a sink encodes keys and values: the latest versions of its topic's subjects at submission. */
-import { isFault, reasonOf, unlistedWarning, type Warning } from '../../../core/index.ts';
+import { isFault, reasonOf } from '../../../core/index.ts';
 import { failed } from '../../external/errors.ts';
 import { AvroSchema } from '../../schemas/avro-schema.ts';
 import type { DataSchema } from '../../schemas/data-schema.ts';
@@ -17,7 +17,13 @@ type Context = CommonContext & { readonly options: KafkaSinkOptions };
 type Encoding = Pick<DataSchema, 'fromJson' | 'shape'>;
 
 export type SchemaIds = Partial<Record<Part, number>>;
-export type Schemas = Partial<Record<Part, { readonly id: number; readonly schema: Encoding }>>;
+export type Schemas = Partial<Record<Part, Loaded & { readonly id: number }>>;
+
+interface Loaded {
+  readonly schema: Encoding;
+  /** It describes an object with fields, rather than a single value. */
+  readonly hasFields: boolean;
+}
 
 /** Loads the libraries that the options ask for, so that a broken installation shows before any request. */
 export function preloadSchemaLibraries({ keyFormat, valueFormat }: KafkaSinkOptions): void {
@@ -29,9 +35,13 @@ export function preloadSchemaLibraries({ keyFormat, valueFormat }: KafkaSinkOpti
 export async function checkSchemas(context: Context, topic: string): Promise<SchemaIds> {
   const ids: SchemaIds = {};
   for (const part of PARTS) {
-    if (formatsOf(context.options, 'text')[part] !== 'schema') continue;
+    const formats = formatsOf(context.options, 'text');
+    // Without `keyFormat`, keys use their subject if it exists, because consumers would fail on plain ones.
+    const isOptional = part === 'key' && context.options.keyFormat === undefined;
+    if (formats[isOptional ? 'value' : part] !== 'schema') continue;
     const subject = `${topic}-${part}`;
-    const latest = await new SchemaRegistry(context).latest(subject);
+    const latest = await new SchemaRegistry(context).latest(subject, { isOptional });
+    if (latest === null && isOptional) continue;
     if (latest === null) {
       throw failed(context, `the registry has no subject ${subject}; register its schema`);
     }
@@ -46,26 +56,13 @@ export async function checkSchemas(context: Context, topic: string): Promise<Sch
   return ids;
 }
 
-/** Consumers that use the registry cannot read plain keys. An explicit `keyFormat` is the user's decision. */
-export async function warningOfPlainKeys(context: Context, topic: string): Promise<Warning | null> {
-  const { options } = context;
-  if (options.keyFormat !== undefined || formatsOf(options, 'text').value !== 'schema') return null;
-  const subject = `${topic}-key`;
-  const latest = await new SchemaRegistry(context).latest(subject, { isOptional: true });
-  if (latest === null) return null;
-  const remedy = latest.format === null ? '' : `to ${latest.format} to use its schema, or `;
-  return unlistedWarning(
-    `the registry has the subject ${subject}, but keys are written as plain text; set keyFormat ${remedy}to text to keep them plain`,
-  );
-}
-
 export async function loadSchemas(context: Context, ids: SchemaIds): Promise<Schemas> {
   const schemas: Schemas = {};
   for (const part of PARTS) {
     const id = ids[part];
     if (id === undefined) continue;
     try {
-      schemas[part] = { id, schema: await load(context, part, id) };
+      schemas[part] = { id, ...(await load(context, part, id)) };
     } catch (error) {
       if (isFault(error)) throw error;
       const problem = `cannot write ${part}s with the schema ${id} (${reasonOf(error)})`;
@@ -75,7 +72,7 @@ export async function loadSchemas(context: Context, ids: SchemaIds): Promise<Sch
   return schemas;
 }
 
-async function load(context: Context, part: Part, id: number): Promise<Encoding> {
+async function load(context: Context, part: Part, id: number): Promise<Loaded> {
   const registered = await new SchemaRegistry(context).schema(id);
   if (registered === null) {
     throw failed(context, `schema ${id} is no longer in the registry; restore it`);
@@ -83,8 +80,11 @@ async function load(context: Context, part: Part, id: number): Promise<Encoding>
   const { format, text } = registered;
   const references = await registered.references();
   const message = context.options[`${part}Message`];
-  if (format === 'protobuf') return new ProtobufSchema(text, references, message);
+  if (format === 'protobuf')
+    return { schema: new ProtobufSchema(text, references, message), hasFields: true };
   if (message !== undefined) throw new Error(`${part}Message is only for Protobuf`);
   if (format === null) throw new Error('it is not Avro, Protobuf or JSON Schema');
-  return new (format === 'avro' ? AvroSchema : JsonSchemaWriter)(text, references);
+  const schema = new (format === 'avro' ? AvroSchema : JsonSchemaWriter)(text, references);
+  const { type, properties } = JSON.parse(text);
+  return { schema, hasFields: type === 'record' || type === 'object' || properties !== undefined };
 }

@@ -8,7 +8,7 @@
  */
 
 import { present, warning, warningLine } from '../../../core/index.ts';
-import type { FieldTypes, SinkSpec } from '../../../job/index.ts';
+import { type FieldTypes, foundColumns, type SinkSpec } from '../../../job/index.ts';
 import { findDefinition, tableProblem } from '../../../views/index.ts';
 import type { CheckContext } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
@@ -123,10 +123,14 @@ async function checkTarget(
     if (lock !== null) throw failed(context, lock);
   }
   if (progress !== null) await checkProgressTable(connection, progress);
-  if (table === null) return context.takesQueryResults ? { schema, isNew: true } : { schema };
+  const columns = table?.columns.map(({ name }) => name) ?? [];
+  const found = foundColumns(context.spec, (name) => columns.includes(name));
+  if (table === null)
+    return { schema, ...found, ...(context.takesQueryResults && { isNew: true }) };
 
   const generated = table.columns.filter(({ isGenerated }) => isGenerated).map(({ name }) => name);
   const findings = {
+    ...found,
     ...(generated.length > 0 && { generated }),
     ...(await findingsAbout(context, connection, table)),
     ...(context.options.parallel && !isOwnTable(table) && { isUsersTable: true as const }),

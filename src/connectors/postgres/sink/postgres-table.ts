@@ -28,6 +28,7 @@ import type { Alterations } from './alterations.ts';
 import { unparsedJsonProblem } from './ambiguous-values.ts';
 import { changesFor } from './column-changes.ts';
 import { CopiedRows } from './copied-rows.ts';
+import { isNumeric } from './copied-types.ts';
 import { type CrashMarker, isUnlogged } from './crash-marker.ts';
 import { deleteAll } from './delete-rows.ts';
 import { foreignKeys, isReferredTo, selfReferences } from './foreign-keys.ts';
@@ -140,6 +141,12 @@ export class PostgresTable implements SqlTable {
     const table = this.#shape.definition;
     if (table === null || isOwnTable(table)) return true;
     return table.columns.some(({ name }) => name === field);
+  }
+
+  parsesNumbers(field: string): boolean {
+    const table = this.#shape.definition;
+    if (table === null || isOwnTable(table)) return false;
+    return table.columns.some((column) => column.name === field && isNumeric(column));
   }
 
   async write(rows: readonly Row[]): Promise<void> {
