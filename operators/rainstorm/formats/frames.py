@@ -84,6 +84,9 @@ class Frames:
     def of_csv(self, data: bytes, names: Sequence[str], delimiter: str) -> Any:
         native = {name: kind for name, kind in self.schema.types.items() if kind in self.native and name in names}
         columns = self.read_csv(data, names, delimiter, native)
+        last = columns[names[-1]]
+        if len(self.present(last)) < len(last) and _delimiters_in(data, delimiter) != len(last) * (len(names) - 1):
+            return None  # the library has padded a short row
         for name in names:
             if name not in native and (column := self._converted(name, columns[name])) is not columns[name]:
                 if column is None:
@@ -180,6 +183,11 @@ class Frames:
     def has_number_in_each_row(self, frame: Any) -> bool:
         """Whether some numeric column has no missing value."""
         raise NotImplementedError
+
+
+def _delimiters_in(data: bytes, delimiter: str) -> int:
+    """Counts those outside quotes."""
+    return b''.join(data.split(b'"')[::2]).count(delimiter.encode())
 
 
 def records_of(frame: Any) -> list[Any]:

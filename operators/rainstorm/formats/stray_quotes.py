@@ -7,8 +7,6 @@ takes three such lines.
 
 from __future__ import annotations
 
-import re
-
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -50,6 +48,8 @@ def stray_quote_problem(lines: int, option: str) -> str:
 
 def may_have_stray_quote(data: bytes, delimiter: str, columns: int) -> bool:
     """False if `joined_lines` would be 0 for all of these rows, which use this delimiter."""
+    import re  # every job loads this module, and few need `re`
+
     mark = re.escape(delimiter.encode())
     whole_row = b'(?:[^%b\n]*%b){%d}[^%b\n]*\n' % (mark, mark, columns - 1, mark)
     line_with_delimiter = b'[^\n]*%b' % mark

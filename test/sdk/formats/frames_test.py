@@ -79,6 +79,14 @@ class Frames(unittest.TestCase):
                         rows = [{'n': kind('1'), 'text': 'a'}, {'n': kind('2'), 'text': 'b'}]
                         self.assertEqual(answer(stream, form, ['1;a', line, '2;b']), (rows, []))
 
+    def test_a_short_row_and_rows_that_a_stray_quote_has_joined_fail(self):
+        form = {'format': 'csv', 'delimiter': ',', 'names': ['n', 'x']}
+        for library in LIBRARIES:
+            for broken in ('2', '2,"b\n3,c\n4,d"'):
+                with self.subTest(library, broken=broken):
+                    stream = with_step(rainstorm.csv(), library, lambda frame: list(column(frame, 'n')))
+                    self.assertEqual(answer(stream, form, ['1,"a,b"', broken, '5,']), ([1, 5], [1]))
+
     def test_a_bad_record_costs_only_itself(self):
         def inverse(frame):
             return [12 // n for n in column(frame, 'n')]
