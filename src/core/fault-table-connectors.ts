@@ -87,10 +87,10 @@ export const connectorFaults = {
     exit: 2,
     says: '{url} was written by runs of {name} that its data directory does not know, as after a restore from a backup, so input could be loaded twice or left out of totals; use the current data directory; to load all input again, {reload}; to continue from this directory, to which the input of those runs is new, pass --restart once',
   },
-  LOOKUP_TABLE_GREW: {
+  LOOKUP_TABLE_CHANGED: {
     domain: 'user',
     exit: 2,
-    says: "{file} is new in the lookup table {table}, and its rows would not match the records of earlier runs; if they need not, give the join reload='1h' or pass --stateless; if they must, join by time with before= and after=, or use a SQL JOIN, and load all input again",
+    says: "{table} has changed, and may have rows for records of earlier runs, which a Python join without a time option does not keep; to join each record only once, give the join reload='1h' or pass --stateless; to match the rows of all runs, join by time with before= and after=, or with a SQL JOIN, and load all input again",
   },
   RUN_STATE_DISCARDED: {
     domain: 'user',
@@ -120,7 +120,7 @@ export const connectorFaults = {
   LOAD_HISTORY_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: '{url} has rows, but no earlier run of {name} is known here, so input could be loaded a second time, or totals replaced by partial ones; use the folder, --data and --name of the earlier runs, or pass --restart once if none of the input is loaded yet',
+    says: '{url} has rows, but no earlier run of {name} is known here, so input could be loaded a second time, or totals, joins and windows could lack the earlier input; use the folder, --data and --name of the earlier runs, or pass --restart once if none of the input is loaded yet',
   },
   LOAD_INCOMPLETE: {
     domain: 'user',

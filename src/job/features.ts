@@ -43,7 +43,7 @@ export const BUNDLES_FEATURE = 'stages.part.bundled';
 /** A query without a shared key runs in several stages. A new job uses this only if every node supports it. */
 export const EXCHANGES_FEATURE = 'queries.exchanges';
 
-/** The runs of a scheduled load are numbered. A new job uses this only if every node supports it. */
+/** The runs of a scheduled load are numbered, and record their tables and variables. A new job uses this only if every node supports it. */
 export const LOAD_FEATURE = 'load.run';
 
 /** The node can load a task's state before the task moves there. Only that node needs it. */

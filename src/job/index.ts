@@ -180,6 +180,7 @@ export {
   drainedFileName,
   drainedShareFileName,
   earlierFileName,
+  earlierInputFileName,
   earlierLettersFileName,
   earlierRowsFileName,
   earlierStateFileName,

@@ -171,6 +171,11 @@ export function earlierStateFileName(job: string): string {
   return `jobs/${job}/earlier-state`;
 }
 
+/** The input of earlier scheduled runs that rebuilds a step's own variables (`job-manager/accept/own-variables.ts`). */
+export function earlierInputFileName(job: string): string {
+  return `jobs/${job}/earlier-input`;
+}
+
 /** The digests of the scripts that the job has run with. */
 export function scriptsFileName(job: string): string {
   return `jobs/${job}/scripts`;

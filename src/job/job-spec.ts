@@ -172,8 +172,21 @@ export interface JobSpec {
   readonly stateGeneration?: number | undefined;
   /** Identifies a series of scheduled runs by its first job, and counts them. Any other run only passes it on. */
   readonly load?: { readonly id: string; readonly run: number } | undefined;
+  /** The files of a scheduled run's plain Python joins (`job-manager/accept/changed-tables.ts`). Any other run only passes them on. */
+  readonly joinedTables?: readonly JoinedTable[] | undefined;
+  /** A scheduled run that continues any state in its steps' own variables, and leaves it to the next one. */
+  readonly continuesVariables?: true | undefined;
   /** What the job was started from, set on submission. `generation` counts the savepoints in its ancestry. */
   readonly savepoint?: { readonly id: string; readonly generation: number } | undefined;
+}
+
+interface JoinedTable {
+  readonly file: string;
+  readonly digest: string;
+  /** A further row could match a record of an earlier run. */
+  readonly isAwaited: boolean;
+  /** Whether it differs from that of the run before. Absent if the job only passes it on. */
+  readonly hasChanged?: boolean | undefined;
 }
 
 /** A place to look for a stage's operator. */

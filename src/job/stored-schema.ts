@@ -175,6 +175,17 @@ const storedJob = z.strictObject({
   dataFormat: z.literal(4).optional(),
   stateGeneration: z.int().min(0).optional(),
   load: z.strictObject({ id: z.string(), run: z.int().min(1) }).optional(),
+  joinedTables: z
+    .array(
+      z.strictObject({
+        file: z.string(),
+        digest: z.string(),
+        isAwaited: z.boolean(),
+        hasChanged: z.boolean().optional(),
+      }),
+    )
+    .optional(),
+  continuesVariables: z.literal(true).optional(),
   savepoint: z.strictObject({ id: z.string(), generation: z.int().min(1) }).optional(),
   sink: storedSink.optional(),
   sinks: z

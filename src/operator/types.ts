@@ -84,6 +84,7 @@ export interface DeadInput {
  * `sentMarks` are the watermarks among the outputs. `packed` and `sentPacked` are the rows that have no sequence number
  * of their own, because they came or left in a row group, and `unfiltered` are the inputs that only seem filtered for
  * that reason. `unmatched` is there once the number of results no longer tells how many inputs had one.
+ * `awaited1` is there if a further row of the source 1, the table of a scheduled run, could match one of its records.
  * Each `warnings` entry carries its warning.
  */
 export type NamedCount = readonly [name: string, by: number, warning?: JobWarning];

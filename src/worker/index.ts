@@ -27,6 +27,7 @@ export { readDelivery, readDeliveryAsClient } from './delivery/delivery-log.ts';
 export { rewritePosition, seedSource, seedState } from './seed-logs.ts';
 export { SourceRoutes } from './sources/source-routes.ts';
 export { readSourceLog, type SourceState } from './sources/source-state.ts';
+export { copyLoggedInput } from './state/input-log.ts';
 export { shortageOfQueries } from './state/memory-budget.ts';
 export { arrivedStates } from './state/moved-states.ts';
 export { spillOf } from './state/operator-recovery.ts';

@@ -112,6 +112,17 @@ test.serial('a join matches the rows of earlier runs', async (t) => {
   await load.add('shop,n', 'a,3').gives(['Oslo 1', 'Oslo 3', 'Rome 2']);
 });
 
+test.serial('a lookup does not hide a join of two streams', async (t) => {
+  const join = "SELECT city, n FROM 'in' JOIN 'shops' USING (shop)";
+  const query = `${join} UNION ALL SELECT city, n FROM 'in' JOIN lookup('a.csv') USING (shop)`;
+  const load = new Load(t, query, APPENDED);
+  load.place.write('a.csv', 'shop,city\nx,Riga\n');
+  load.place.write('shops/1.csv', 'shop,city\na,Oslo\n');
+  await load.add('shop,n', 'a,1', 'b,2').gives(['Oslo 1']);
+  load.place.write('shops/2.csv', 'shop,city\nb,Rome\n');
+  await load.add('shop,n', 'x,3').gives(['Oslo 1', 'Riga 3', 'Rome 2']);
+});
+
 test.serial('an outer join whose rows would change is refused', async (t) => {
   const load = new Load(t, "SELECT city, n FROM 'in' LEFT JOIN 'shops.csv' USING (shop)", APPENDED);
   load.place.write('shops.csv', 'shop,city\na,Oslo\n');
@@ -145,6 +156,14 @@ test.serial('a deduplication remembers the keys of earlier runs', async (t) => {
   const load = new Load(t, "SELECT DISTINCT shop FROM 'in'", APPENDED);
   await load.add('shop,n', 'a,1', 'a,2').gives(['a']);
   await load.add('shop,n', 'a,3', 'b,4').gives(['a', 'b']);
+});
+
+test.serial('a deduplication does not start empty after runs without state', async (t) => {
+  const load = new Load(t, "SELECT DISTINCT shop FROM 'in'", APPENDED);
+  await load.add('shop,n', 'a,1').gives(['a'], '--stateless');
+  load.add('shop,n', 'a,2', 'b,3');
+  await load.fails(2, /kept no state.*--drop-state sql.*--replace-rows.*--stateless/);
+  await load.gives(['a', 'b'], '--replace-rows');
 });
 
 test.serial(
@@ -268,26 +287,80 @@ test.serial('an open window and its watermark go only with --drop-state', async 
   await load.add('ts,n', '2020-03-01 10:00:00,1', '2020-11-01 10:00:00,1').gives(['1 1']);
   load.add('ts,n', '2020-03-02 10:00:00,1', '2020-03-03 10:00:00,1');
   await load.fails(2, /would discard .* open windows.*--drop-state sql/, '--stateless');
-  await load.fails(1, /behind the watermark 2020-11-01T10:00:00.*--drop-state sql.*in timed\(\)/);
+  await load.fails(1, /read 2020-11-01T10:00:00Z in in.1\.csv.*--drop-state sql.*in timed\(\)/);
   await load.gives(['1 1', '2 1'], '--drop-state', 'sql');
 });
 
-test.serial('a Python join must say that a folder with new files is only a table', async (t) => {
-  const script = `import rainstorm
+const LOCATED = `import rainstorm
 rows = rainstorm.csv('in')
 
-@rows.join(rainstorm.csv('shops'), key='shop')
+@rows.join(rainstorm.csv('shops.csv'), key='shop')
 def located(row, shop):
     return {'city': shop.city, 'n': row.n}
 
 rows.run()
 `;
+
+test.serial('the table of a Python join may change until a record lacks its match', async (t) => {
+  const load = new Load(t, LOCATED, APPENDED, 'load.py');
+  load.place.write('shops.csv', 'shop,city\na,Oslo\n');
+  await load.add('shop,n', 'a,1').gives(['Oslo 1']);
+  load.place.write('shops.csv', 'shop,city\na,Bonn\nb,Rome\n');
+  await load.add('shop,n', 'b,2', 'c,3').gives(['Oslo 1', 'Rome 2']);
+  await load.add('shop,n', 'a,4').gives(['Bonn 4', 'Oslo 1', 'Rome 2']);
+  await load.place.done(t, ['run', 'load.py']); // a trial
+  await load.place.done(t, ['clean', 'load', '--yes']);
+  appendFileSync(load.place.path('shops.csv'), 'c,Riga\n');
+  await load.add('shop,n', 'c,5').fails(2, /shops\.csv has changed.*reload=/);
+  load.place.write('load.py', LOCATED.replace("key='shop'", "key='shop', reload='1h'"));
+  await load.gives(['Bonn 4', 'Oslo 1', 'Riga 5', 'Rome 2']);
+});
+
+test.serial('a Python join does not miss a second match for an earlier record', async (t) => {
+  const script = LOCATED.replace('shops.csv', 'shops');
   const load = new Load(t, script, APPENDED, 'load.py');
   load.place.write('shops/1.csv', 'shop,city\na,Oslo\n');
   await load.add('shop,n', 'a,1').gives(['Oslo 1']);
-  await load.add('shop,n', 'a,2', 'b,2').gives(['Oslo 1', 'Oslo 2']);
-  load.place.write('shops/2.csv', 'shop,city\nb,Rome\n');
-  await load.add('shop,n', 'b,3').fails(2, /2\.csv is new in the lookup table shops.*reload=/);
+  load.place.write('shops/2.csv', 'shop,city\na,Rome\n');
+  await load.add('shop,n', 'a,2').fails(1, /shops has changed.*reload=.*--restart/);
+  t.deepEqual(load.rows, ['Oslo 1']);
   load.place.write('load.py', script.replace("key='shop'", "key='shop', reload='1h'"));
-  await load.gives(['Oslo 1', 'Oslo 2', 'Rome 3']);
+  await load.gives(['Oslo 1', 'Oslo 2', 'Rome 2'], '--restart');
+});
+
+const FIRST_VISITS = `import rainstorm
+rows = rainstorm.csv('in')
+seen = set()
+
+@rows.filter
+def is_first(row):
+    is_new = row.shop not in seen
+    seen.add(row.shop)
+    return is_new
+
+rows.run()
+`;
+
+test.serial("a step's own variables continue", async (t) => {
+  const load = new Load(t, FIRST_VISITS, APPENDED, 'load.py');
+  await load.add('shop,n', 'a,1', 'a,2').gives(['a 1']);
+  await load.place.done(t, ['clean', 'load', '--yes']);
+  await load.gives(['a 1']); // nothing is new
+  rmSync(load.place.path('in/1.csv'));
+  await load.add('n,shop', '3,a', '4,b').gives(['a 1', 'b 4']);
+  await load.place.done(t, ['run', 'load.py']); // a trial
+  load.place.write('load.py', FIRST_VISITS.replace('rows.filter', 'rows.filter(stateful=True)'));
+  await load.add('shop,n', 'a,5', 'b,6', 'c,7').gives(['a 1', 'b 4', 'c 7']);
+
+  await load.add('shop,n', 'a,8').gives(['a 1', 'a 8', 'b 4', 'c 7'], '--stateless');
+  await load.add('shop,n', 'b,9').fails(2, /did not store the state.*--drop-state load/);
+  await load.gives(['a 1', 'a 8', 'b 4', 'b 9', 'c 7'], '--drop-state', 'load');
+});
+
+test.serial("a step's own variables are refused beside other state", async (t) => {
+  const script = FIRST_VISITS.replace("csv('in')", "csv('in').unique('n')");
+  const load = new Load(t, script, APPENDED, 'load.py');
+  await load.add('shop,n', 'a,1').gives(['a 1']);
+  await load.add('shop,n', 'a,2').fails(2, /own variables.*--drop-state unique.*--stateless/);
+  await load.gives(['a 1', 'a 2'], '--stateless', '--drop-state', 'unique');
 });

@@ -115,6 +115,7 @@ class Answering(StateFrames):
         self._answered += records
         self._marks = context.texts = 0
         context.is_unmatched = False
+        context.awaited.clear()
         context.late.clear()
         context.found_outliers.clear()
         counters.clear()
@@ -155,6 +156,7 @@ class Answering(StateFrames):
             'counters': dict(counters),
             'texts': context.texts,
             'unmatched': context.is_unmatched or not all(query.is_matched for query in self.built.queries),
+            'awaited': sorted(context.awaited),
             **take_messages(),
             'satisfied': self.runner.satisfied(),
             'queries': {query.name: query.state.view.figures() for query in self.built.queries if query.state.has_view},

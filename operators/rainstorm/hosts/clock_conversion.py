@@ -8,6 +8,7 @@ in whether a waiting record has its key. A savepoint of any of them restores int
 from __future__ import annotations
 
 from ..runtime.chunk import NEVER
+from ..runtime.clock import EARLIER_NEWEST_FILE, NEWEST_FILE
 from ..runtime.context import NO_FILE, RELAYED
 from ..runtime.exchange import keys_of
 from ..runtime.input_sorter import INPUT_ENDED
@@ -31,6 +32,7 @@ class ClockConversion:
     def __init__(self, clock: Clock, head: Head, new_input: Callable[[int], int]) -> None:
         self._clock = clock
         self._new_input = new_input
+        self._is_next_run = head.get('isNextRun', False)
         self._renamed = dict(head['renamed'])
         graph = clock.context.graph
         sources = {graph.names[source] for source in graph.split_sources(clock.node)}
@@ -50,6 +52,8 @@ class ClockConversion:
         values = {name: value for name, value in saved.items() if name not in of_old_job}
         for name in {'started', 'ended'}.intersection(values):
             values[name] = frozenset(map(self._input, values[name]))
+        if self._is_next_run and NEWEST_FILE in values:
+            values[EARLIER_NEWEST_FILE] = values[NEWEST_FILE]
         return values
 
     def splits(self, saved: dict[Any, Any]) -> dict[Any, Any]:

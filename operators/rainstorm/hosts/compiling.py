@@ -59,7 +59,7 @@ from .timed_changes import add_order_facts
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
     from contextlib import AbstractContextManager
     from typing import Any
 
@@ -100,9 +100,25 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
             query['tableDrafts'] = table_drafts(graph, node, binding, head['sources'], samples)
     if skipped := skipped_partitions(graph, bindings, head['sources'], samples):
         frame['skippedFolders'] = skipped
+    if joins := [join for node, binding in bindings.items() for join in _joins(graph, node, binding)]:
+        frame['joins'] = joins
     if not head['stored'] and (recomputed := _recomputed_views(graph, bindings)):
         frame['recomputedViews'] = recomputed
     return frame
+
+
+def _joins(graph: Graph, node: Query, binding: Binding) -> Iterator[Head]:
+    """`Plan.joins`, with the names of sources in place of tables."""
+    if binding.plan is None:
+        return
+    inputs = binding.plan.inputs
+    upstream = {table.name: graph.upstream(table.node) for table in node.tables}
+    for sides in binding.plan.joins:
+        sources = []
+        for numbers in sides:
+            steps = {step for n in numbers for step in upstream[inputs[n].late_of or inputs[n].name]}
+            sources.append([graph.names[source] for source in graph.sources if source in steps])
+        yield {'step': graph.names[node], 'sides': sources}
 
 
 def _blaming_views(graph: Graph, node: Query) -> AbstractContextManager[None]:

@@ -115,6 +115,7 @@ def _context(
         unbounded=[sources[name] for name in head.get('unbounded', ()) if name in sources],
     )
     context.scheduled = [sources[name] for name in head.get('scheduled', ()) if name in sources]
+    context.joined_tables = head.get('joinedTables', ())
     context.transactions = head.get('transactions', {})
     context.spills_joins = not head.get('spill', {}).get('keepsJoins')
     context.logs_rows_as_lines = head.get('pythonApi', _LINES_API) >= _LINES_API

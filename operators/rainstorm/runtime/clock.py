@@ -56,6 +56,9 @@ if TYPE_CHECKING:
 # In the worst case, all held records are sorted again with each chunk.
 HELD_RECORDS = 32_768
 WAITING_RECORDS = 1_000_000
+# In the state of a scheduled run: the newest event time with its split, and the same as of the run before it.
+NEWEST_FILE = 'newest file'
+EARLIER_NEWEST_FILE = 'earlier newest file'
 # Any lower watermark stands for "no time yet", plus or minus some lateness.
 _REAL_TIME_MIN = -END // 2
 
@@ -352,7 +355,9 @@ class Clock(SplitTracker):
         failed = self._uncountable(chunk, behind)
         for index in failed:
             problem = f'the event time {shown_time(events[index])} is behind the watermark {shown_time(times[index])}'
-            error = TooLateError(f'{problem}; set late in timed() to wait longer, or to leave such records out')
+            query, side = self.outputs[0]
+            remedy = f'{query.mistyped_time(side)}set late in timed() to wait longer, or to leave such records out'
+            error = TooLateError(f'{problem}; {remedy}')
             self.context.failed(self.failure(chunk, index, error, chunk.values[index], {0: self.node.label}))
         return set(failed)
 
@@ -408,9 +413,19 @@ class Clock(SplitTracker):
         if split is not None and self._is_blocked():
             self._open(split_id)[IS_DRAINED] = ENDED
         elif split is not None:
+            self._note_newest_file(split_id, newest_in(split))
             self.state.task.put('closed', max(newest_in(split), self.state.task.data.get('closed', NEVER)))
             self.splits.delete(split_id)
             self.outliers.forget(split_id)
+
+    def _note_newest_file(self, split_id: SplitId, time: int) -> None:
+        """A later scheduled run names it, because one mistyped time there makes all of that run's records late."""
+        newest, _ = self.state.task.data.get(NEWEST_FILE, (NEVER, ''))
+        if self.context.scheduled and split_id[1] and time > newest:
+            self.state.task.put(NEWEST_FILE, (time, split_id[1]))
+
+    def earlier_newest(self) -> tuple[int, str] | None:
+        return self.state.task.data.get(EARLIER_NEWEST_FILE)
 
     def advance(self, side: int, watermark: int) -> None:
         if watermark < FOREVER:

@@ -106,6 +106,8 @@ class Context:
         self.queries: Mapping[str, Mapping[str, Any]] = {}  # by step, as the job has stored them
         self.dropped: Mapping[str, int] = {}  # by step, the revision of the job in which its state was dropped
         self.reloaded: Collection[Source] = ()  # the lookup tables that come in versions
+        self.joined_tables: Sequence[Mapping[str, Any]] = ()  # of a scheduled run, as in the `open` frame
+        self.awaited: set[int] = set()  # the numbers of those in which a further row could match a record
         self.transactions: Mapping[str, Mapping[str, bool]] = {}  # by name, the sinks that apply transactions whole
         self.generation = 0  # of the tables that the current records must be joined to
         self.keeps_arrival_order = False  # for jobs stored in format 2

@@ -8,6 +8,7 @@ from itertools import chain, repeat
 from ..graph.keyed import MAIN, OTHER
 from ..state.table import TASK
 from .chunk import END, FOREVER, NEVER
+from .context import UnsupportedError
 from .joins import KEY, VALUE, JoinOperator, agreeing
 from .merge import Merge
 from .results import RECORD, TIMER
@@ -28,6 +29,9 @@ class LookupJoin(JoinOperator):
     def __init__(self, context: Context, node: Join) -> None:
         super().__init__(context, node)
         self._by_key: dict[Any, list[list[Any]]] = {}
+        graph = context.graph
+        upstream = {graph.names[step] for step in graph.upstream(node.inputs[OTHER])}
+        self._joined_tables = [table for table in context.joined_tables if table['source'] in upstream]
 
     def index(self, records: list[list[Any]]) -> None:
         self._by_key = {}
@@ -78,13 +82,34 @@ class LookupJoin(JoinOperator):
                 if is_outer:
                     self.note_match(match)
             if not matches:
+                if self._joined_tables and group is not None:
+                    self._await_rows()
                 self.call_unmatched(MAIN, value, time, (RECORD, rank), origin, again)
         self.results.flush()
 
     def bound(self) -> tuple[Any, ...]:
         return (FOREVER if self.marks[OTHER] == FOREVER else 2 * NEVER,)
 
+    def _await_rows(self) -> None:
+        """Tells the engine that the table of a later scheduled run could have a further match for a record."""
+        self.context.awaited.update(table['number'] for table in self._joined_tables)
+
+    def _check_keys(self) -> None:
+        """A second row of a key may be a further match for a record that an earlier run has joined to the first."""
+        is_unique = all(len(rows) == 1 for group, rows in self._by_key.items() if group is not None)
+        if is_unique and not self.spilled.has_records:
+            return
+        self._await_rows()
+        if changed := next((table['file'] for table in self._joined_tables if table['hasChanged']), None):
+            raise UnsupportedError(
+                f'{changed} has changed, and may have further rows for keys that earlier runs have joined; to join '
+                f"each record only once, give {self.node.label} reload='1h' and run it with --restart; to match the "
+                'rows of all runs, join by time or in SQL, and load all input again'
+            )
+
     def advance(self, side: int, watermark: int) -> None:
+        if side == OTHER and watermark == FOREVER and self._joined_tables:
+            self._check_keys()
         if side == MAIN or watermark == FOREVER:
             super().advance(side, watermark)
 

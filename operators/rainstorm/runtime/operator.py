@@ -12,6 +12,7 @@ from ..formats.record import Record
 from ..state.copies import SCALARS, copier, is_immutable, snapshot_of
 from .chunk import ALONE, FOREVER, NEVER, TOGETHER, Chunk
 from .context import Failure, TooLateError
+from .stamps import shown_time
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -110,6 +111,22 @@ class Operator:
     def forward(self, watermark: int) -> None:
         for consumer, side in self.outputs:
             consumer.advance(side, watermark)
+
+    def earlier_newest(self) -> tuple[int, str] | None:
+        """The newest event time that earlier scheduled runs have given this step, and its file or partition."""
+        return max(filter(None, (one.earlier_newest() for one in self.upstream.values())), default=None)
+
+    def mistyped_time(self, side: int | None = None) -> str:
+        """For the error of a late record: the record of an earlier run that has set the watermark, if there is one."""
+        newest = (self if side is None else self.upstream[side]).earlier_newest()
+        if newest is None:
+            return ''
+        time, file = newest
+        step = self.context.graph.names[self.node]
+        return (
+            f'an earlier run read {shown_time(time)} in {file}; if that is mistyped, correct it and reload, '
+            f'or start empty with --drop-state {step}; otherwise '
+        )
 
     def count(self, node: Node, taken: int, given: int) -> None:
         counts = self.context.counts[node]
@@ -239,7 +256,7 @@ class StatefulOperator(Operator):
     def too_late(self, reason: str) -> TooLateError:
         if self.context.is_retried:
             return TooLateError(f'{self.node.label} can no longer count the retried record: {reason}')
-        remedy = 'set late= to wait longer, or to leave such records out'
+        remedy = f'{self.mistyped_time()}set late= to wait longer, or to leave such records out'
         return TooLateError(f'{self.node.label} can no longer count the late record: {reason}; {remedy}')
 
     def refuse(self, chunk: Chunk, picks: Sequence[int], reason: str, side: int = 0) -> None:

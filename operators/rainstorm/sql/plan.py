@@ -251,6 +251,9 @@ class Plan:
     closings: dict[str, list[Closing]] = field(default_factory=dict, compare=False)
     # The stores whose input is never retracted.
     insert_only: list[str] = field(default_factory=list, compare=False)
+    # For each ordinary join, the sides in which it can look up the rows of the other one, each as the numbers of its
+    # tables. If all rows of such a side are there, the rows of the other side can be joined in portions.
+    joins: list[list[list[int]]] = field(default_factory=list, compare=False)
     # For each output, the columns that cannot be null under the present constraints of its tables.
     never_null: list[list[str]] = field(default_factory=list, compare=False)
     # Advice on the query, and statements of how it is read.
@@ -365,7 +368,7 @@ class Plan:
 
     def to_json(self) -> dict[str, Any]:
         data = asdict(self)
-        del data['closings'], data['insert_only'], data['never_null'], data['notes']
+        del data['closings'], data['insert_only'], data['joins'], data['never_null'], data['notes']
         data['operators'] = [operator.to_json() for operator in self.operators]
         _drop_unset(data, _OPTIONAL_OF_PLANS)
         for output in data.get('outputs', ()):

@@ -115,8 +115,7 @@ export function checkUpserts(
 
 /**
  * For a job that needs state, after runs that kept none. If it only upserts and all of their files are still there,
- * it reads those again. Otherwise it starts empty, unless that would replace totals or miss the matches of a join.
- * Returns notes.
+ * it reads those again, and returns notes.
  * @throws RUN_STATE_MISSING
  */
 export async function startWithoutState(
@@ -129,12 +128,9 @@ export async function startWithoutState(
   }: { readonly need: StateNeed; readonly seen: SeenFiles | null; readonly reload: string },
 ): Promise<string[]> {
   const { spec } = job;
-  const sinks = sinkSpecs(spec);
   const steps = need.steps.join(', ');
-  if (seen !== null && sinks.every(isUpsert) && (await readAllAgain(fs, job, seen)))
+  if (seen !== null && sinkSpecs(spec).every(isUpsert) && (await readAllAgain(fs, job, seen)))
     return [`earlier runs kept no state for ${steps}, so this one reads all files again`];
-  if (!need.hasJoin && !sinks.some(isUpsert))
-    return [`earlier runs kept no state for ${steps}, so it starts empty`];
   const problem = `they kept no state for ${steps}; to start with empty state, pass ${dropOptions(need.steps)} once`;
   throw stateMissing(spec, problem, { reload, saved: null });
 }

@@ -10,7 +10,6 @@ import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   decodeJobSpec,
   earlierStateFileName,
-  inputLogFileName,
   type JobPlan,
   type JobSpec,
   keepsState,
@@ -34,7 +33,7 @@ import type { StateProcessOptions } from '../savepoints/state-process.ts';
 import { storeBytes } from '../savepoints/take-savepoint.ts';
 import { removeFile } from '../stored/job-disk.ts';
 import { checkDropped, statefulSteps } from '../update/check-state.ts';
-import { STATEFUL_STEPS, stateNotKept } from './state-needs.ts';
+import { STATEFUL_STEPS } from './state-needs.ts';
 
 /**
  * Stores the state that the job `id` starts with, if there is any.
@@ -65,11 +64,6 @@ async function* finalFrames(fs: FileSystem, plan: JobPlan): AsyncGenerator<Savep
   const head = { kind: 'job' as const, ...job, isFinal: true, takenAt: '', sources: [], sinks: [] };
   yield { head, data: new Uint8Array(0) };
   for (const task of statefulTasks(plan)) {
-    if (((await lengthOf(fs, inputLogFileName(task))) ?? 0) > 0) {
-      const problem =
-        'a step has kept state in its own variables; move that into aggregate() or process(), and load all input again with --overwrite';
-      throw stateNotKept(plan.spec, problem);
-    }
     for await (const data of storedState(fs, task))
       yield { head: { kind: 'state', stage: task.stage, task: task.index }, data };
   }

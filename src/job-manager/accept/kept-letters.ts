@@ -23,7 +23,7 @@ import {
 } from '../../job/index.ts';
 import { consumedInput } from '../runs/consumed-input.ts';
 import { hasOpenLetters, inheritLetters } from '../runs/earlier-letters.ts';
-import { isScheduledLoad } from './continued-sources.ts';
+import { isAcknowledged, isScheduledLoad } from './continued-sources.ts';
 
 interface Successor extends Pick<JobPlan, 'id' | 'spec'> {
   /** It computes the results of the job with its name again, from input that was found to be complete. */
@@ -42,13 +42,11 @@ export async function keepLetters(
   const hasInherited = !isRestored && (await lengthOf(fs, earlierLettersFileName(job.id))) !== null;
   for (const previous of replaced) {
     const isOwnRun = previous.spec.name === job.spec.name;
-    if (isOwnRun && job.isReset && readsNewFiles(previous.spec))
-      await keepAtReload(fs, job, previous);
+    if (isOwnRun && job.isReset && !hasInherited) await keepAtReset(fs, job, previous);
     // The history of a load says which of its records are read again (`new-files.ts`).
     if (isOwnRun && isLoad(previous)) continue;
     // What a trial could not print is not missing from a load.
-    const isTrial = sinkSpecs(previous.spec).every(({ file }) => isPipe(file));
-    if (isOwnRun && isTrial && isLoad(job)) continue;
+    if (isOwnRun && isTrial(previous) && isLoad(job)) continue;
     const { own } = await countLetters(fs, previous.id);
     const isRebuilt = isOwnRun && job.isRebuild;
     const withOwn = own > 0 && !isRebuilt && !(await readsAgain(fs, job, previous));
@@ -57,6 +55,15 @@ export async function keepLetters(
     const withEarlier = !(isOwnRun && hasInherited);
     await inheritLetters(fs, job.id, { previous, withOwn, withEarlier, reread });
   }
+}
+
+async function keepAtReset(fs: FileSystem, job: Successor, previous: JobPlan): Promise<void> {
+  if (readsNewFiles(previous.spec)) return keepAtReload(fs, job, previous);
+  // No reset moves a consumer group back.
+  const isOfGroup = isScheduledLoad(previous);
+  if (!isOfGroup && !(isScheduledLoad(job) && isTrial(previous))) return;
+  const withOwn = isOfGroup && (await isAcknowledged(fs, previous.id));
+  await inheritLetters(fs, job.id, { previous, withOwn });
 }
 
 /** A reload reads the files that are still there. The dead letters of the others stay. */
@@ -81,6 +88,10 @@ async function listedFiles(
     for (const { name } of await readInputList(job, index, fs)) names.add(name);
   }
   return names;
+}
+
+function isTrial({ spec }: JobPlan): boolean {
+  return sinkSpecs(spec).every(({ file }) => isPipe(file));
 }
 
 function isLoad(job: Pick<JobPlan, 'id' | 'spec'>): boolean {

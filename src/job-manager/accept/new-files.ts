@@ -3,7 +3,7 @@
  * files that no earlier run of the same name has read.
  *
  * A run inherits a *history* from the run before it: the list of files read so far, and their dead
- * letters. `earlier-state.ts` passes on its state.
+ * letters. `earlier-state.ts` and `own-variables.ts` pass on its state.
  */
 import { SeenFiles, storeSeen } from '../../connectors/index.ts';
 import { fault, warning, warningLine } from '../../core/index.ts';
@@ -18,9 +18,11 @@ import {
 import { inheritLetters } from '../runs/earlier-letters.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { unsupported } from '../streams/connect-streams.ts';
+import { type JoinedTables, tablesAfter } from './changed-tables.ts';
 import { isAcknowledged, isScheduledLoad } from './continued-sources.ts';
 import { inheritState, lastRunWithState } from './earlier-state.ts';
 import { type EarlierLoad, sharedSinks } from './loaded-input.ts';
+import { inheritVariables } from './own-variables.ts';
 import { countsAsRead, loadedBy, seenBy } from './seen-by.ts';
 
 const READS_ALL_FILES = warningLine(warning('READS_ALL_FILES', {}));
@@ -41,6 +43,7 @@ interface Inherited {
   readonly notes: readonly string[];
   /** What earlier runs have left, even if the job does not inherit it. */
   readonly earlier: EarlierLoad;
+  readonly tables: JoinedTables;
 }
 
 function appendsNewFiles(sink: SinkSpec): boolean {
@@ -85,7 +88,13 @@ export async function inheritHistory(
   const newest = known.named(spec.name).at(0);
   const startOver = async (earlier: EarlierLoad): Promise<Inherited> => {
     if (isIncremental) await storeSeen(fs, id, []);
-    return { seen: isIncremental ? new SeenFiles([]) : null, isRead: false, notes, earlier };
+    return {
+      seen: isIncremental ? new SeenFiles([]) : null,
+      isRead: false,
+      notes,
+      earlier,
+      tables: [],
+    };
   };
   if (newest === undefined) return startOver({ files: [], saved: null });
 
@@ -104,15 +113,17 @@ export async function inheritHistory(
 
   if (isIncremental || files.length > 0) await storeSeen(fs, id, files);
   const isRead = countsAsRead(loaded) || (isScheduled && (await isAcknowledged(fs, previous.id)));
-  await inheritLetters(fs, id, { previous, withOwn: isRead });
+  await inheritLetters(fs, id, { previous, withOwn: hasReadInput });
   await inheritState(fs, id, { previous, isRead: hasReadInput });
-  if (!isIncremental && !isScheduled) return { seen: null, isRead, notes, earlier };
+  await inheritVariables({ fs, known }, id, { previous, isRead: hasReadInput });
+  const tables = tablesAfter(known, previous, hasReadInput);
+  if (!isIncremental && !isScheduled) return { seen: null, isRead, notes, earlier, tables };
 
   if (newest.state === 'failed' && isRead)
     notes.push(
       `the previous run failed after it had delivered its results, so its ${isIncremental ? 'files' : 'records'} count as read`,
     );
-  if (!isIncremental) return { seen: null, isRead, notes, earlier };
+  if (!isIncremental) return { seen: null, isRead, notes, earlier, tables };
   const certain = files.filter((file) => !file.isInDoubt);
-  return { seen: new SeenFiles(certain), isRead, notes, earlier };
+  return { seen: new SeenFiles(certain), isRead, notes, earlier, tables };
 }

@@ -13,7 +13,6 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import {
   earlierStateFileName,
   isTable,
-  type JobPlan,
   type JobSpec,
   keepsState,
   LOAD_FEATURE,
@@ -29,7 +28,8 @@ import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { reloadAdvice } from '../runs/row-holders.ts';
 import { removeFile } from '../stored/job-disk.ts';
-import { refuseGrownTables, refusePartialTables } from '../streams/lookup-tables.ts';
+import { refusePartialTables, undeclaredTables } from '../streams/lookup-tables.ts';
+import { checkJoinedTables, type JoinedTables } from './changed-tables.ts';
 import {
   checkExports,
   checkTables,
@@ -47,6 +47,7 @@ import {
 import { type FileChoices, InputReview, skippedBy } from './input-review.ts';
 import { checkTotals, missingFiles } from './loaded-input.ts';
 import { inheritHistory } from './new-files.ts';
+import { checkVariables } from './own-variables.ts';
 import { resolveWithState, type StatefulRun, type StateNeed, stateNeed } from './state-needs.ts';
 
 type Options = ResolveJobOptions & {
@@ -84,8 +85,6 @@ export async function resolveRun(
   const listed = await resolveInputLists(fs, id, spec, review);
   const listedJob = { id, spec: listed.spec };
   if (seen !== null) await refusePartialTables(listedJob, run.job.streams, fs);
-  if (previous !== null && seen?.isEmpty === false && !command.stateless)
-    await refuseGrownTables(listedJob, run.job.streams, { previous, fs });
   const job = { ...run.job, previous: previousQueries(known, spec.name) };
   const bounded = await resolveJob(id, job, listed.spec.sources, options);
   const skipsSeen = seen !== null;
@@ -97,7 +96,7 @@ export async function resolveRun(
   const loaded = skipsSeen || command.replaceRows ? earlier.files : [];
   const missing = await missingFiles(fs, listedJob, { loaded, isListed: skipsSeen });
   const reload = reloadAdvice(bounded.spec, missing);
-  const stateless = { id, job, listed: listed.spec, bounded: bounded.spec, skipsSeen };
+  const stateless = { id, job, listed: listed.spec, bounded, skipsSeen };
   const stateful = command.stateless ? null : await withState(options, command, stateless);
   const resolved = stateful?.resolved ?? bounded;
   const hasRead = previous !== null && inherited.isRead;
@@ -117,20 +116,54 @@ export async function resolveRun(
     const lacking = { need: stateful.need, seen, reload };
     notes.push(...(await startWithoutState(fs, { id, spec: resolved.spec }, lacking)));
   }
-  const numbered = withRunNumber(options, { id, spec: resolved.spec }, isScheduled);
-  return { ...resolved, spec: numbered, notes: [...notes, ...resolved.notes], skipsSeen, reload };
+  const continuing = {
+    ...run,
+    isScheduled,
+    tables: inherited.tables,
+    reload,
+    need: stateful?.need ?? null,
+  };
+  const carried = await carriedFacts(options, { ...continuing, spec: resolved.spec }, notes);
+  return {
+    ...resolved,
+    spec: { ...resolved.spec, ...carried },
+    notes: [...notes, ...resolved.notes],
+    skipsSeen,
+    reload,
+  };
 }
 
-/** Counts a scheduled run. Its tables record the number (`connectors/sql/load-mark.ts`). */
-function withRunNumber(
-  { known, leader }: Options,
-  { id, spec }: Pick<JobPlan, 'id' | 'spec'>,
-  isScheduled: boolean,
-): JobSpec {
-  if (!leader.nodes().every((node) => supportsAll(node, [LOAD_FEATURE]))) return spec;
-  const load = known.newest(spec.name)?.spec.load;
-  if (!isScheduled || !sinkSpecs(spec).some(isTable)) return load ? { ...spec, load } : spec;
-  return { ...spec, load: { id: load?.id ?? id, run: (load?.run ?? 0) + 1 } };
+interface Continuing extends Pick<FreshRun, 'command' | 'job' | 'spec'> {
+  readonly isScheduled: boolean;
+  readonly tables: JoinedTables;
+  readonly need: StateNeed | null;
+  readonly reload: string;
+}
+
+/** What the spec records for the next run. Tables record its number too (`connectors/sql/load-mark.ts`). */
+async function carriedFacts(
+  { fs, known, leader }: Options,
+  { command, job, spec, isScheduled, tables, need, reload }: Continuing,
+  notes: string[],
+): Promise<Pick<JobSpec, 'load' | 'joinedTables' | 'continuesVariables'>> {
+  if (!leader.nodes().every((node) => supportsAll(node, [LOAD_FEATURE]))) return {};
+  const { id, stateless, dropState = [] } = command;
+  let load = known.newest(spec.name)?.spec.load;
+  if (isScheduled && sinkSpecs(spec).some(isTable))
+    load = { id: load?.id ?? id, run: (load?.run ?? 0) + 1 };
+  const isContinued = isScheduled && !stateless;
+  const undeclared = undeclaredTables(spec, job.streams);
+  const joinedTables = isContinued
+    ? await checkJoinedTables(fs, spec, { undeclared, earlier: tables })
+    : tables;
+  if (isContinued)
+    notes.push(...(await checkVariables(fs, spec, { id, job, need, dropState, reload })));
+  const hasSteps = job.streams.some((stream) => stream !== null);
+  return {
+    ...(load && { load }),
+    ...(joinedTables.length > 0 && { joinedTables }),
+    ...(isContinued && hasSteps && { continuesVariables: true }),
+  };
 }
 
 /** A scheduled run that keeps no state ends the one that it has inherited. @throws RUN_STATE_DISCARDED */
@@ -151,13 +184,14 @@ async function withState(
   run: Omit<StatefulRun, 'need' | 'saved'>,
 ): Promise<{ resolved: ResolvedJob; need: StateNeed; saved: JobSpec | null } | null> {
   const { id, job, bounded, skipsSeen } = run;
-  const likely = stateNeed(bounded, job, skipsSeen);
-  if (likely === null) return null;
-  if (dropsAll(command, likely.steps)) await removeFile(options.fs, earlierStateFileName(id));
+  const need = stateNeed(bounded, job, skipsSeen);
+  if (need === null) return null;
+  if (dropsAll(command, need.steps)) await removeFile(options.fs, earlierStateFileName(id));
   const saved = (await runOfEarlierState(options.fs, id))?.spec ?? null;
-  const resolved = await resolveWithState(options, { ...run, need: likely, saved });
-  const need = stateNeed(resolved.spec, job, skipsSeen);
-  return need && { resolved, need, saved };
+  const resolved = await resolveWithState(options, { ...run, need, saved });
+  // Over followed input, an operator may need no state. The joins of a stored plan are not reported again.
+  const isNeeded = need.hasJoin || stateNeed(resolved, job, skipsSeen) !== null;
+  return isNeeded ? { resolved, need, saved } : null;
 }
 
 function dropsAll({ dropState = [] }: Command, steps: readonly string[]): boolean {

@@ -11,15 +11,7 @@
  */
 import { startsAtAcknowledged } from '../../connectors/index.ts';
 import { type Fault, fault, isFault } from '../../core/index.ts';
-import {
-  isPipe,
-  isUpsert,
-  type JobSpec,
-  keepsState,
-  sinkSpecs,
-  sinksOf,
-  withSinks,
-} from '../../job/index.ts';
+import { isPipe, isUpsert, type JobSpec, sinkSpecs, sinksOf, withSinks } from '../../job/index.ts';
 import type { ResolvedJob } from '../resolve/passes.ts';
 import { type OpenedJob, type ResolveJobOptions, resolveJob } from '../resolve/resolve-job.ts';
 import { changingQueryOf } from '../runs/row-holders.ts';
@@ -47,24 +39,28 @@ export interface StateNeed {
   readonly hasJoin: boolean;
 }
 
-/**
- * Null if the job needs no state. A plan over bounded input does not show which of its joins are lookups, so ask again
- * with the result of `resolveWithState`.
- */
-export function stateNeed(spec: JobSpec, job: OpenedJob, skipsSeen: boolean): StateNeed | null {
-  const tables = tablesOf(spec, skipsSeen).length;
-  if (tables === spec.sources.length || spec.sources.some(({ follow }) => follow)) return null;
-  const all = statefulParts(spec, job);
-  // In a query over bounded input, each table accounts for one join (1).
-  const lookups = spec.queries === undefined || keepsState(spec) ? 0 : tables;
-  const hasJoin = all.filter(({ kind }) => kind === 'join').length > lookups;
-  const stateful = all.filter(({ kind }) => kind !== 'join' || hasJoin);
+/** Null if the job needs no state. */
+export function stateNeed(
+  { spec, joins = [] }: ResolvedJob,
+  job: OpenedJob,
+  skipsSeen: boolean,
+): StateNeed | null {
+  const tables = tablesOf(spec, skipsSeen);
+  const isFollowed = spec.sources.some(({ follow }) => follow);
+  if (tables.length === spec.sources.length || isFollowed) return null;
+  const isWhole = (side: readonly number[]) => side.every((source) => tables.includes(source));
+  const ofStreams = joins
+    .filter(({ sides }) => !sides.some(isWhole))
+    .map(({ step }): Stateful => ({ step, kind: 'join' }));
+  const stateful = [...statefulParts(spec, job), ...ofStreams];
   if (stateful.length === 0) return null;
   const appendsTotals =
     stateful.every(({ kind }) => kind === 'total') &&
     spec.sources.every(({ splits }) => splits === undefined) &&
     !sinkSpecs(spec).some(isUpsert);
-  return appendsTotals ? null : { steps: [...new Set(stateful.map(({ step }) => step))], hasJoin };
+  if (appendsTotals) return null;
+  const hasJoin = stateful.some(({ kind }) => kind === 'join');
+  return { steps: [...new Set(stateful.map(({ step }) => step))], hasJoin };
 }
 
 /** The numbers of the sources that each run reads whole. Stdin has new records in each run, but no history. */
@@ -76,6 +72,7 @@ function tablesOf(spec: JobSpec, skipsSeen: boolean): number[] {
   });
 }
 
+/** Without the joins of queries. */
 function statefulParts(spec: JobSpec, { written, streams }: OpenedJob): Stateful[] {
   const stages = written.stages
     .filter(({ type }, i) => type === 'aggregate' && streams[i] === null)
@@ -90,8 +87,8 @@ function statefulParts(spec: JobSpec, { written, streams }: OpenedJob): Stateful
     if (plan === null) return mayChange ? [{ step, kind: 'other' }] : [];
     return plan.operators
       .filter(({ name, state }) => state !== 'none' && name !== 'limit')
-      .filter(({ name, rule }) => name !== 'lookup join' && rule !== VERSIONED_TABLE)
-      .map(({ name }) => ({ step, kind: kindOfOperator(name) }));
+      .filter(({ name, rule }) => !name.endsWith('join') && rule !== VERSIONED_TABLE)
+      .map(({ name }) => ({ step, kind: name === 'aggregate' ? 'total' : 'other' }));
   });
   return [...stages, ...steps, ...operators];
 }
@@ -107,11 +104,6 @@ function isLookupJoin(
   return step.kind === 'join' && isTable(step.inputs?.at(-1) ?? '');
 }
 
-function kindOfOperator(name: string): Stateful['kind'] {
-  if (name.endsWith('join')) return 'join';
-  return name === 'aggregate' ? 'total' : 'other';
-}
-
 /** The error for a job whose state cannot last from one run to the next. */
 export function stateNotKept({ name }: JobSpec, problem: string, cause?: unknown): Fault {
   return fault('RUN_STATE_UNSUPPORTED', { name, problem }, cause);
@@ -123,7 +115,7 @@ export interface StatefulRun {
   /** The job with its input listed. */
   readonly listed: JobSpec;
   /** The job as it would run without state. */
-  readonly bounded: JobSpec;
+  readonly bounded: ResolvedJob;
   readonly skipsSeen: boolean;
   readonly need: StateNeed;
   /** The run whose state it starts with; null if it starts empty. */
@@ -133,7 +125,7 @@ export interface StatefulRun {
 /** Resolves the job again, as one that keeps its state. It gets one task, so that one log has all of it. @throws RUN_STATE_UNSUPPORTED */
 export async function resolveWithState(
   options: ResolveJobOptions,
-  { id, job, listed, bounded, skipsSeen, need, saved }: StatefulRun,
+  { id, job, listed, bounded: { spec: bounded }, skipsSeen, need, saved }: StatefulRun,
 ): Promise<ResolvedJob> {
   const [stream, ...others] = job.streams.filter(
     (_, i) => job.written.stages[i].protocol !== 'none',

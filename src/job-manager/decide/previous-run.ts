@@ -8,7 +8,7 @@
  * 3. `again: new-files` never adds a file to a table or an archive twice. A run is refused if it would read a file that
  *    is loaded, or that a discarded run may have loaded in part. Any other URL gets such a file with `--overwrite`.
  * 4. Without a previous run, the rows of a table may be those of a lost history, so `again: new-files` needs `--restart`.
- *    So does a scheduled run that upserts totals.
+ *    So does a scheduled run that keeps state. Without state, a consumer group's own offsets are all that a run needs.
  */
 import { type Fault, fault, isFault } from '../../core/index.ts';
 import {
@@ -158,7 +158,7 @@ function obstacleInLoad(target: Target, previous: PreviousRun): Fault | null {
 /** (4) */
 function obstaclesWithoutHistory(spec: JobSpec): Fault[] {
   return sinkSpecs(spec)
-    .filter((sink) => (isUpsert(sink) ? keepsState(spec) : readsNewFiles(spec)))
+    .filter((sink) => keepsState(spec) || (readsNewFiles(spec) && !isUpsert(sink)))
     .filter((sink) => findingsOf(sink).hasRows)
     .map(({ file }) => fault('LOAD_HISTORY_UNKNOWN', { name: spec.name, url: file }));
 }

@@ -49,6 +49,7 @@ import { draftSchema } from './draft-schema.ts';
 import type { EditFacts } from './edit-facts.ts';
 import { checkUnits } from './mixed-units.ts';
 import { withPartitionedQueries } from './partition-queries.ts';
+import type { QueryJoin } from './query-facts.ts';
 import { withDetectedFormats } from './query-formats.ts';
 import { readColumns } from './read-columns.ts';
 import { resolveParquetSinks } from './resolve-parquet.ts';
@@ -70,6 +71,8 @@ export interface ResolvedJob {
   readonly schema?: SchemaDraft;
   /** The partitions that its queries filter out. */
   readonly skipped?: SkippedFolders | undefined;
+  /** Those of its newly compiled queries. */
+  readonly joins?: readonly QueryJoin[] | undefined;
 }
 
 export interface InputAccess extends Pick<JobSpec, 'undeclaredFormats'> {
@@ -101,7 +104,7 @@ export interface Resolving {
 
 /** The spec and the notes so far, and what one pass hands to a later one. */
 type Draft = PlannedJob &
-  Pick<ResolvedJob, 'skipped'> & {
+  Pick<ResolvedJob, 'skipped' | 'joins'> & {
     readonly headersOf?: HeadersOf;
     readonly checked?: JobSpec;
   };
@@ -143,10 +146,10 @@ const QUERY_PASSES: readonly Pass[] = [
 export async function runPasses(given: Resolving): Promise<ResolvedJob> {
   const resolving = { ...given, job: await withTableClocks(given.job, given.facts, given.clock) };
   const first = { ...resolving, spec: resolving.job.spec, readers: [], notes: [] };
-  const { spec, notes, readers, skipped } = await withFilePositions(given.job, () =>
+  const { spec, notes, readers, skipped, joins } = await withFilePositions(given.job, () =>
     runInTurn(PASSES, first),
   );
-  if (given.input === undefined || !draftsSchema(spec)) return { spec, notes, skipped };
+  if (given.input === undefined || !draftsSchema(spec)) return { spec, notes, skipped, joins };
   const { streams } = resolving.job;
   return { spec, notes, schema: await draftSchema({ ...given.input, spec, streams, readers }) };
 }
@@ -248,12 +251,13 @@ async function compileQueries(draft: Draft & Resolving): Promise<Partial<Draft>>
     checksState,
     ...(input && { sampled: input }),
   };
-  const { spec, skipped } = await withQueries(draft.spec, job, options);
+  const { spec, skipped, joins } = await withQueries(draft.spec, job, options);
   const warnings = (spec.queries ?? []).flatMap(({ plan }) => plan?.warnings ?? []);
   const notes = (spec.queries ?? []).flatMap(({ plan }) => plan?.notes ?? []);
   return {
     spec,
     skipped,
+    joins,
     notes: [...warnings.map((text) => warningLine(receivedWarning(text))), ...notes],
   };
 }

@@ -38,6 +38,13 @@ import {
 } from './further-samples.ts';
 import { type SampledJob, SourceSample } from './source-sample.ts';
 
+/** A join of the query `step`, other than that of a followed stream with `lookup()`. */
+export interface QueryJoin {
+  readonly step: string;
+  /** The sides in which it can look up the rows of the other one, each as the numbers of its sources. */
+  readonly sides: readonly (readonly number[])[];
+}
+
 export type QueryInput = Omit<SampledJob, 'spec'> & {
   readonly host: ConnectorHost;
   readonly isPreview?: boolean;
@@ -62,6 +69,8 @@ export class QueryFacts {
   readonly #input: QueryInput | undefined;
   /** The tables, by the names that the script gives them. */
   readonly #tables = new Map<string, Table>();
+  /** By the same names, all sources of the job that feed them. */
+  readonly #sources = new Map<string, readonly number[]>();
   /** The fields that `search` has already looked for, in lower case. */
   readonly #searched = new Set<string>();
 
@@ -78,6 +87,7 @@ export class QueryFacts {
       const upstream = spec.stages.flatMap((stage, i) =>
         stages.includes(stage.name) ? sourcesReaching(spec, i + 1) : [],
       );
+      found.#sources.set(name, [...numbers, ...upstream]);
       const follow = [...numbers, ...upstream].some((number) =>
         isEndless(spec, spec.sources[number]),
       );
@@ -146,6 +156,19 @@ export class QueryFacts {
       ...(wrapped.includes(i) && { wrapsLines: true }),
     }));
     this.spec = { ...this.spec, sources };
+  }
+
+  /** The joins that the compiler has reported, with numbers for the names of their sources. */
+  joinsOf({
+    joins = [],
+  }: {
+    joins?: { step: string; sides: string[][] }[] | undefined;
+  }): QueryJoin[] {
+    const sourcesOf = (name: string) => this.#sources.get(name) ?? [];
+    return joins.map(({ step, sides }) => ({
+      step,
+      sides: sides.map((names) => names.flatMap(sourcesOf)),
+    }));
   }
 
   /** The index of the first source of the table with this name. */

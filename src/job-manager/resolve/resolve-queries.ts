@@ -31,7 +31,7 @@ import { hasQuery } from '../streams/limit-tasks.ts';
 import { ViewDrawbacks } from '../streams/view-methods.ts';
 import { type EditFacts, editFrame, withStoredDatabases, withStoredSources } from './edit-facts.ts';
 import { wantsTasks } from './partition-queries.ts';
-import { QueryFacts, type QueryInput } from './query-facts.ts';
+import { QueryFacts, type QueryInput, type QueryJoin } from './query-facts.ts';
 import { dependsOnNumbers, withParsedColumns } from './sink-numbers.ts';
 import { continuedTextColumns, withTextColumns } from './text-columns.ts';
 
@@ -49,6 +49,12 @@ export interface CompileOptions {
   readonly checksState?: boolean | undefined;
 }
 
+interface CompiledJob {
+  readonly spec: JobSpec;
+  readonly skipped: SkippedFolders;
+  readonly joins: readonly QueryJoin[];
+}
+
 /**
  * Adds the compiled queries to a job whose stages are planned. @throws GRAPH_UNSUPPORTED,
  * OPERATOR_START_FAILED
@@ -57,9 +63,10 @@ export async function withQueries(
   planned: JobSpec,
   { written, spec: described, streams, commands, movableViews = [] }: DescribedJob,
   { clock, stored = [], previous = [], sampled, checked, edit, checksState }: CompileOptions,
-): Promise<{ readonly spec: JobSpec; readonly skipped: SkippedFolders }> {
+): Promise<CompiledJob> {
   const skipped = new Map<number, readonly string[]>();
   const queries: StoredQuery[] = [];
+  const joins: QueryJoin[] = [];
   let spec = planned;
   for (const [i, stream] of streams.entries()) {
     if (stream === null || !hasQuery(stream)) continue;
@@ -114,6 +121,7 @@ export async function withQueries(
       throw new ViewDrawbacks(recomputedViews);
     for (const [name, folders] of Object.entries(answer.skippedFolders ?? {}))
       skipped.set(facts.sourceOf(name), folders);
+    joins.push(...facts.joinsOf(answer));
     facts.nameFiles(answer.namedFiles, answer.namedLines);
     spec = withResultTypes(withTracedNumbers(facts, answer.queries), answer.resultTypes);
     const owner = { of: script, threads: Math.max(tasks, processes) };
@@ -123,7 +131,7 @@ export async function withQueries(
   }
   if (queries.length > 0)
     spec = withTextColumns({ ...spec, queries, sqlVersion: SQL_VERSION }, described);
-  return { spec, skipped };
+  return { spec, skipped, joins };
 }
 
 function bindingsOf(queries: readonly StoredQuery[], script: string): Record<string, string> {

@@ -11,6 +11,7 @@ import { type Fault, fault } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   type DeadLetterLine,
+  earlierInputFileName,
   earlierLettersFileName,
   earlierStateFileName,
   hasGoneOn,
@@ -40,7 +41,7 @@ import {
 import { decodeRecord } from '../../kernels/index.ts';
 import { replaysSource } from '../../old-formats/index.ts';
 import { sourceLines } from '../../verify/index.ts';
-import { decodeSinkMeta, recordState } from '../../worker/index.ts';
+import { copyLoggedInput, decodeSinkMeta, recordState } from '../../worker/index.ts';
 import { deliveredUrls } from '../resolve/external-systems.ts';
 import { readLeft } from '../results/left-results.ts';
 import { modifiedOutput } from '../results/own-output.ts';
@@ -267,4 +268,6 @@ export async function copyInputs(fs: FileSystem, { id, spec }: JobPlan, to: stri
     await fs.create(targets[i], to);
     for await (const piece of fs.read(name)) await fs.append(targets[i], piece);
   }
+  const name = earlierInputFileName(id);
+  if (await lengthOf(fs, name)) await copyLoggedInput(fs, earlierInputFileName(to), [{ name }]);
 }

@@ -5,7 +5,7 @@
  * have a new *version*, which is *pending* until it has caught up and taken over. Lookups by name skip
  * pending versions.
  */
-import { type ControlLog, isLive, type JobRecord } from '../../control/index.ts';
+import { type ControlLog, type Counts, isLive, type JobRecord } from '../../control/index.ts';
 import { type Fault, fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -19,6 +19,7 @@ import {
   sinksOf,
   specFingerprint,
   storedSpec,
+  type TaskRef,
 } from '../../job/index.ts';
 import { hadOnlyFailed, type JobView, type Leader, wasReplaced } from '../../leader/index.ts';
 import { hasResults, outputLength } from '../results/markers.ts';
@@ -112,6 +113,13 @@ export class KnownJobs {
     if (record === undefined) throw fault('JOB_UNKNOWN', { job });
     const { moved } = this.#options;
     return moved?.id === record.job ? { ...record, spec: storedSpec(moved.spec) } : record;
+  }
+
+  /** The counts of each task that has finished. */
+  finalCounts({ id }: JobPlan): { task: TaskRef; counts: Counts }[] {
+    return [...this.record(id).tasks.values()].flatMap(({ stage, index, done }) =>
+      done === null ? [] : { task: { job: id, stage, index }, counts: done },
+    );
   }
 
   /** Unfinished jobs of other names that write where `spec` is to write. */

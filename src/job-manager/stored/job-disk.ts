@@ -27,6 +27,7 @@ import {
   decodeJobSpec,
   deliveryFileName,
   earlierFileName,
+  earlierInputFileName,
   earlierLettersFileName,
   earlierRowsFileName,
   earlierStateFileName,
@@ -236,13 +237,15 @@ function neededFiles(plan: JobPlan): ReadonlySet<string> {
     acknowledgementFileName(id),
     ...letterFileNames(id),
     earlierStateFileName(id),
+    earlierInputFileName(id),
     seenFileName(id),
     leftFileName(id),
     jobLogName(id),
   ];
   if (readsNewFiles(spec)) names.push(...filesOfSources(plan));
   for (const task of keepsState(spec) ? plan.tasks : [])
-    names.push(walFileName(task), statesFileName(task), inputLogFileName(task));
+    names.push(walFileName(task), statesFileName(task));
+  if (spec.continuesVariables) names.push(...plan.tasks.map(inputLogFileName));
   for (const output of sinksOf(plan)) {
     const kept = [earlierFileName, earlierTableFileName, exportedFileName, replacedFileName];
     names.push(...kept.map((nameOf) => nameOf(output)), earlierRowsFileName(output));

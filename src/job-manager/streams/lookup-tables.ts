@@ -6,10 +6,8 @@
  */
 
 import { canReread, readInputList } from '../../connectors/index.ts';
-import { fault } from '../../core/index.ts';
-import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
+import type { FileSystem } from '../../hydfs/index.ts';
 import {
-  inputsFileName,
   isPipe,
   type JobPlan,
   type JobSpec,
@@ -147,26 +145,10 @@ export async function refusePartialTables(
   }
 }
 
-/**
- * With `again: new-files`, a folder that gets further files may be a second stream, whose rows belong to the records of
- * earlier runs. `lookup()` and `reload=` declare it a table, but a plain Python join does not.
- * @throws LOOKUP_TABLE_GREW
- */
-export async function refuseGrownTables(
-  job: Pick<JobPlan, 'id' | 'spec'>,
-  streams: Streams,
-  { previous, fs }: { readonly previous: JobPlan; readonly fs: FileSystem },
-): Promise<void> {
-  const undeclared = tablesOf(job.spec, streams).filter(
+/** The sources of the tables that neither `lookup()` nor `reload=` declares as such. */
+export function undeclaredTables(spec: JobSpec, streams: Streams): number[] {
+  const tables = tablesOf(spec, streams).filter(
     ({ isOfQuery, reloadMs }) => !isOfQuery && reloadMs === null,
   );
-  for (const index of undeclared.flatMap(({ sources }) => sources)) {
-    const { file, pattern, connector } = job.spec.sources[index];
-    const before = previous.spec.sources.findIndex((source) => source.file === file);
-    if (pattern !== true || connector !== undefined || before === -1) continue;
-    if ((await lengthOf(fs, inputsFileName(previous.id, before))) === null) continue;
-    const known = new Set((await readInputList(previous, before, fs)).map(({ name }) => name));
-    const added = (await readInputList(job, index, fs)).find(({ name }) => !known.has(name));
-    if (added !== undefined) throw fault('LOOKUP_TABLE_GREW', { file: added.name, table: file });
-  }
+  return [...new Set(tables.flatMap(({ sources }) => sources))];
 }

@@ -19,7 +19,7 @@ import type { JobOperators } from '../package/operators.ts';
 
 /** A running task trims its log after a snapshot. Snapshots are far apart, so a repeated read soon succeeds. */
 const READ_ATTEMPTS = 5;
-const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join', 'timed', 'union'];
+export const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join', 'timed', 'union'];
 
 export interface CheckStateOptions {
   readonly operators: JobOperators;

@@ -323,6 +323,7 @@ export class BatchSession implements ProtocolSession {
     if (marks > 0) named.push(['marks', marks]);
     if (texts > 0) named.push(['texts', texts]);
     if (unmatched === true) named.push(['unmatched', 1]);
+    for (const source of message.awaited ?? []) named.push([`awaited${source}`, 1]);
     for (const [topic, text] of Object.entries(warnings))
       named.push(['warnings', 1, { topic, message: receivedWarning(text) }]);
     for (const [topic, text] of Object.entries(notes))

@@ -232,6 +232,8 @@ export const compiledMessage = z.object({
   namedLines: z.array(text).default([]),
   /** By source, the partitions whose rows are all filtered out. */
   skippedFolders: z.record(text, z.array(text)).optional(),
+  /** For each join of a newly compiled query, the sources of each side in which it can look up the other's rows. */
+  joins: z.array(z.object({ step: text, sides: z.array(z.array(text)) })).optional(),
   /** The column types of the last query's results. */
   resultTypes: z.record(text, text).optional(),
 });

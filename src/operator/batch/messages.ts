@@ -71,6 +71,8 @@ const results = z.object({
   texts: count.default(0),
   /** The number of results does not tell how many inputs had one. */
   unmatched: z.boolean().optional(),
+  /** The numbers of the `joinedTables` in which a further row could match one of these records. */
+  awaited: z.array(count).optional(),
   /** The producers from which it wants nothing for now. */
   paused: z.array(count).default([]),
   /** The producers from which it needs nothing more. */
@@ -199,6 +201,7 @@ export type ReportedCounts = Pick<
   | 'marks'
   | 'texts'
   | 'unmatched'
+  | 'awaited'
   | 'warnings'
   | 'notes'
 >;

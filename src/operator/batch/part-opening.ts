@@ -89,6 +89,13 @@ export interface PartOpening {
   readonly followed: readonly string[];
   /** Only in a scheduled run that keeps its state: the sources that the next run continues. They count as followed. */
   readonly scheduled?: readonly string[];
+  /** In a scheduled run: the tables of plain joins, with their numbers as sources of the job, and whether they differ from the last run's. */
+  readonly joinedTables?: readonly {
+    readonly source: string;
+    readonly file: string;
+    readonly number: number;
+    readonly hasChanged: boolean;
+  }[];
   /** The file's sources that are lookup tables and come in versions. */
   readonly reloaded?: readonly string[];
   /** The version of the Python package that started the job. */

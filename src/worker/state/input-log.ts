@@ -14,10 +14,11 @@
  * I4. A record that raised may have changed the state first, so it is replayed too. Replay omits
  *     records that killed the process, and dead letters that the user has asked to retry.
  * I5. Replay gives each record the tags that it had, so a batch is split where a record is omitted.
+ * I6. A scheduled run first replays the valid entries of the runs before it, without their markers.
  */
 import { failpoint, fault } from '../../core/index.ts';
-import type { FileWriter } from '../../hydfs/index.ts';
-import { hasGoneOn, inputLogFileName, taskName } from '../../job/index.ts';
+import { type FileSystem, type FileWriter, lengthOf } from '../../hydfs/index.ts';
+import { earlierInputFileName, hasGoneOn, inputLogFileName, taskName } from '../../job/index.ts';
 import {
   type BatchAnswer,
   type BatchTags,
@@ -110,15 +111,43 @@ export class InputLog {
     return { ...rest, counted: [...counted, ['logged', count]] };
   }
 
+  /** Whether `replay` has anything to give. */
+  async hasInput(): Promise<boolean> {
+    return this.#length > 0 || (await this.#earlierInput()) !== null;
+  }
+
   /**
    * The logged input. Call it when everything that was logged has committed.
    * @param retried ids of the dead letters that are being retried (I4)
    */
   async *replay(retried: ReadonlySet<string>): AsyncGenerator<InputBatch> {
+    const { attempt, services, plan } = this.#options.context;
+    const earlier = await this.#earlierInput();
+    if (earlier !== null) yield* this.#batches(entriesOf(services.fs, earlier), new Set());
+    if (this.#length === 0) return;
+    const name = inputLogFileName(attempt);
+    const { valid, records } = await validEntries(services.fs, name, this.#length);
+    if (records !== this.#length) {
+      const reason = `its input log has ${records} records`;
+      const operator = taskName(plan, attempt);
+      throw fault('OPERATOR_REBUILD_FAILED', { operator, inputs: this.#length, reason, trace: '' });
+    }
+    yield* this.#batches(entriesOf(services.fs, name, valid), retried);
+  }
+
+  /** The name of the file with the input of earlier runs, if this job continues any (I6). */
+  async #earlierInput(): Promise<string | null> {
+    const { plan, services } = this.#options.context;
+    const name = earlierInputFileName(plan.id);
+    return plan.spec.continuesVariables && (await lengthOf(services.fs, name)) ? name : null;
+  }
+
+  async *#batches(
+    entries: AsyncIterable<Entry>,
+    retried: ReadonlySet<string>,
+  ): AsyncGenerator<InputBatch> {
     const { kernels } = this.#options.context.services;
-    const valid = await this.#validEntries();
-    for await (const { index, header, block } of this.#entries()) {
-      if (!valid.has(index)) continue;
+    for await (const { header, block } of entries) {
       const omitted = header.raised.filter(([, id]) => retried.has(id)).map(([place]) => place);
       for (const { skip, until } of runsBetween([...header.killers, ...omitted], header.count)) {
         const { text, count } = await kernels.run('ingest', {
@@ -152,32 +181,62 @@ export class InputLog {
     this.#options.started();
     return this.#writer;
   }
+}
 
-  /** The indexes of the entries that have committed (I1, I2). */
-  async #validEntries(): Promise<Set<number>> {
-    const chain: { index: number; position: number; count: number }[] = [];
-    for await (const { index, header } of this.#entries()) {
-      const { position, count } = header;
-      while ((chain.at(-1)?.position ?? -1) >= position) chain.pop();
-      if (position < this.#length) chain.push({ index, position, count });
-    }
-    const records = chain.reduce((sum, { count }) => sum + count, 0);
-    if (records === this.#length) return new Set(chain.map(({ index }) => index));
-    const { plan, attempt } = this.#options.context;
-    const reason = `its input log has ${records} records`;
-    const operator = taskName(plan, attempt);
-    throw fault('OPERATOR_REBUILD_FAILED', { operator, inputs: this.#length, reason, trace: '' });
+interface Entry {
+  readonly index: number;
+  readonly header: Header;
+  readonly block: Uint8Array;
+}
+
+/** @param only the indexes of the wanted entries; all by default */
+async function* entriesOf(
+  fs: FileSystem,
+  name: string,
+  only?: ReadonlySet<number>,
+): AsyncGenerator<Entry> {
+  for await (const { kind, index, data } of fs.entries(name)) {
+    if (kind !== 'append' || only?.has(index) === false) continue;
+    const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
+    const end = 4 + bytes.readUInt32LE(0);
+    const header: Header = JSON.parse(bytes.toString('utf8', 4, end));
+    yield { index, header, block: new Uint8Array(bytes.subarray(end)) };
   }
+}
 
-  async *#entries(): AsyncGenerator<{ index: number; header: Header; block: Uint8Array }> {
-    if (this.#length === 0) return;
-    const { attempt, services } = this.#options.context;
-    for await (const { kind, index, data } of services.fs.entries(inputLogFileName(attempt))) {
-      if (kind !== 'append') continue;
-      const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
-      const end = 4 + bytes.readUInt32LE(0);
-      const header: Header = JSON.parse(bytes.toString('utf8', 4, end));
-      yield { index, header, block: new Uint8Array(bytes.subarray(end)) };
+/** The indexes of the entries that have committed if `logged` is `length` (I1, I2), and how many records they have. */
+async function validEntries(
+  fs: FileSystem,
+  name: string,
+  length: number,
+): Promise<{ valid: Set<number>; records: number }> {
+  const chain: { index: number; position: number; count: number }[] = [];
+  for await (const { index, header } of entriesOf(fs, name)) {
+    const { position, count } = header;
+    while ((chain.at(-1)?.position ?? -1) >= position) chain.pop();
+    if (position < length) chain.push({ index, position, count });
+  }
+  const records = chain.reduce((sum, { count }) => sum + count, 0);
+  return { valid: new Set(chain.map(({ index }) => index)), records };
+}
+
+/**
+ * Creates the file `to` with the input of earlier runs (I6).
+ * @param logs input logs with their tasks' final `logged` counts, or files like `to`
+ */
+export async function copyLoggedInput(
+  fs: FileSystem,
+  to: string,
+  logs: readonly { readonly name: string; readonly logged?: number }[],
+): Promise<void> {
+  const writer = await fs.openWriter(to, 'submit', 1, { create: true });
+  let seq = 0;
+  for (const { name, logged } of logs) {
+    const found = logged === undefined ? undefined : await validEntries(fs, name, logged);
+    for await (const { header, block } of entriesOf(fs, name, found?.valid)) {
+      if (header.tags?.marker) continue;
+      seq += 1;
+      await writer.append({ seq, parts: [encodeHeader(header), block] });
     }
   }
 }

@@ -155,7 +155,7 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
     try {
       yield* earlier();
       await committed();
-      if (inputLog === null || inputLog.length === 0) return;
+      if (inputLog === null || !(await inputLog.hasInput())) return;
       yield* inputLog.replay(await sources.retriedIds());
     } catch (error) {
       sources.broken(error);

@@ -80,7 +80,19 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
     unbounded: sourcesFedBy(plan, part, (one) => isUnbounded(one) || isEndless(plan.spec, one)),
     followed,
     ...(keepsState(plan.spec) && { scheduled: followed }),
+    ...joinedTablesOf(plan, part),
   };
+}
+
+function joinedTablesOf(plan: JobPlan, part: StagePart): Pick<PartOpening, 'joinedTables'> {
+  const { sources, joinedTables = [] } = plan.spec;
+  const tables = [...sources.entries()].flatMap(([number, source]) => {
+    const hasChanged = joinedTables.find(({ file }) => file === source.file)?.hasChanged;
+    if (hasChanged === undefined) return [];
+    const names = sourcesFedBy(plan, part, (each) => each === source);
+    return names.map((name) => ({ source: name, file: source.file, number, hasChanged }));
+  });
+  return tables.length === 0 ? {} : { joinedTables: tables };
 }
 
 function neverRebuilds({ spec }: JobPlan): boolean {

@@ -262,6 +262,51 @@ kafkaTest(
   },
 );
 
+kafkaTest(
+  'a scheduled join of two topics keeps its state, and a table does not hide it',
+  async (t, { client, url, place }) => {
+    const from = (topic: string): string => `'${url(topic)}?start=group&group=${topic}'`;
+    await Promise.all(['sold', 'paid'].map((topic) => client.create(topic, 1)));
+    await produceIds(client, 'sold', 1, 2);
+    await produceIds(client, 'paid', 1);
+    const join = `SELECT id FROM ${from('sold')} JOIN ${from('paid')} USING (id)`;
+    const sink = ['--name', 'paid', '-o', 'sqlite:shop.db/paid?again=append'];
+    place.write('fixed.csv', 'id\n7\n');
+    const beside = await place.run(['sql', `${join} UNION ALL FROM 'fixed.csv'`, ...sink]);
+    t.regex(beside.stderr, /each run would add all of fixed\.csv/);
+
+    await place.done(t, ['sql', join, ...sink]);
+    await produceIds(client, 'paid', 2);
+    const elsewhere = await place.run(['sql', join, ...sink, '--data', 'other']);
+    t.regex(elsewhere.stderr, /no earlier run of paid is known/);
+    await place.done(t, ['sql', join, ...sink]);
+    const ids = await sqlite(place.path('shop.db'), 'SELECT id FROM paid ORDER BY id');
+    t.deepEqual(ids.map(Number), [1, 2]);
+  },
+);
+
+kafkaTest(
+  'the dead letters of a scheduled load outlast --overwrite and a trial',
+  async (t, { client, url, place }) => {
+    await client.create('doubtful', 1);
+    const query = (options: string): string =>
+      `SELECT if(id = 2, error('bad'), id) AS id FROM '${url('doubtful')}${options}'`;
+    const words = ['sql', query('?start=group&group=doubtful'), '--name', 'ids', '-o', 'ids.jsonl'];
+    await produceIds(client, 'doubtful', 1, 2);
+    t.is((await place.run(words)).code, 4);
+    await produceIds(client, 'doubtful', 3);
+    t.is((await place.run([...words, '--overwrite'])).code, 4);
+    t.deepEqual(place.lines('ids.jsonl'), ['{"id":3}']);
+
+    await place.done(t, ['dlq', 'dismiss', 'ids']);
+    await produceIds(client, 'doubtful', 2, 4);
+    t.is((await place.run([...words, '--overwrite'])).code, 4);
+    await place.run(['sql', `FROM '${url('doubtful')}'`, '--name', 'ids']);
+    await produceIds(client, 'doubtful', 5);
+    t.is((await place.run([...words, '--overwrite'])).code, 4);
+  },
+);
+
 kafkaTest('a second export does not replace the first', async (t, { client, url, place }) => {
   await client.create('exported', 1);
   const words = ['sql', `FROM '${url('exported')}?start=group&group=twice'`, '-o', 'ids.jsonl'];

@@ -48,11 +48,7 @@ if TYPE_CHECKING:
 # The microseconds that DuckDB's timestamps can hold.
 TIME_RANGE = (-9_223_372_022_400_000_000, (1 << 63) - 2)
 _RETRIED_TOO_LATE = 'the row cannot be retried, because the watermark has passed its event time'
-_TOO_LATE = 'the row is behind the watermark; set late in timed() to wait longer, or to leave such rows out'
-_BEHIND_EARLIER_RUN = (
-    'the row is behind the watermark {time}, the newest time of an earlier run; if that is mistyped, correct it and '
-    'reload, or discard it and the open windows with --drop-state {step}; otherwise set late in timed()'
-)
+_LATE_REMEDY = 'set late in timed() to wait longer, or to leave such rows out'
 
 
 class ViewFeeder(TypedTables):
@@ -95,8 +91,8 @@ class ViewFeeder(TypedTables):
         is_scheduled = side in self._scheduled_sides
         watermark = self.state.view.watermarks().get(self._spec(side).name) if is_scheduled else None
         if watermark is None:
-            return _TOO_LATE
-        return _BEHIND_EARLIER_RUN.format(time=shown_time(watermark), step=self.context.graph.names[self.node])
+            return f'the row is behind the watermark; {_LATE_REMEDY}'
+        return f'the row is behind the watermark {shown_time(watermark)}; {self.mistyped_time(side)}{_LATE_REMEDY}'
 
     def _catch_up(self) -> None:
         """At the end of a scheduled run, the watermarks move to the newest rows."""

@@ -37,6 +37,7 @@ from ..duckdb.text import (
 )
 from ..duckdb.types import variants_of
 from ..plan import LATEST_EDITION, LEVEL_COST, START, Closing, Input, Operator, Statement, StoreLayout
+from ..plan_exchanges import stores_read
 from .batch_checks import add_checks
 from .cast_keys import keeps_distinct, with_cast_keys
 from .event_time import BEFORE, NOW
@@ -104,10 +105,11 @@ class Builder:
         self.notes = Notes()
         # The stores that a flush both fills and empties.
         self.scratch: list[str] = []
-        # These three become the members of `Plan` with the same names.
+        # These four become the members of `Plan` with the same names.
         self.late_counts: dict[str, str] = {}
         self.closings: dict[str, list[Closing]] = {}
         self.insert_only: list[str] = []
+        self.joins: list[list[list[int]]] = []
         self.stamps = Stamps(inputs, self.late_counts)
         # The key of each store of the operator that was described last.
         self._store_keys: dict[str, Sequence[str]] = {}
@@ -281,6 +283,18 @@ class Builder:
             add_checks(source, term, steps, self.types_of)
         if term.traces:
             add_guards(self, store.name, term, key)
+
+    def tables_of(self, relation: Relation) -> set[int]:
+        """The numbers of the tables that its rows come from."""
+        tables = {term.table for term in relation.terms if term.table is not None}
+        stores = {name for term in relation.terms for name in stores_read(term.query)}
+        for statement in reversed(self.statements):  # Each comes after those that fill the stores which it reads.
+            if statement.store in stores:
+                stores.update(stores_read(statement.query))
+        for number, table in enumerate(self.inputs):
+            if any(store in stores for store, _ in table.inserts):
+                tables.add(number)
+        return tables
 
     def shared(self, relation: Relation) -> Relation:
         """A relation that several operators can read. They see the same rows, even if the query has ties."""

@@ -458,6 +458,7 @@ class _Compiler(BoundQuery):
             late_counts=builder.late_counts,
             closings=builder.closings,
             insert_only=builder.insert_only,
+            joins=builder.joins,
             has_clock=self.has_clock,
             time_zone=None if self.database.time_zone == UTC else self.database.time_zone,
             edition=self.edition,

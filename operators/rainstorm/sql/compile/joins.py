@@ -32,6 +32,7 @@ def join(builder: Builder, spec: Join) -> Relation:
     if spec.kind == 'RIGHT' or (spec.is_inner and is_lookup_on_left):
         output = join(builder, spec.swapped('LEFT' if spec.kind == 'RIGHT' else 'INNER'))
         return output.pick([*range(right.width, output.width), *range(right.width)])
+    builder.joins.append(_lookup_sides(builder, spec))
     rule = JoinRule(builder, spec)
     applied, output = _by_cheapest_rule(rule)
     if spec.kind == 'FULL':
@@ -41,6 +42,16 @@ def join(builder: Builder, spec: Join) -> Relation:
     if stores_sides:
         output = _keyed(applied, output)
     return _with_keys(rule, output)
+
+
+def _lookup_sides(builder: Builder, spec: Join) -> list[list[int]]:
+    """See `Plan.joins`."""
+    left = builder.tables_of(spec.left)
+    right = builder.tables_of(spec.right)
+    if spec.kind == 'FULL':
+        return [sorted(left | right)]
+    is_symmetric = spec.is_inner and not spec.is_asof
+    return [sorted(right), sorted(left)] if is_symmetric else [sorted(right)]
 
 
 def _keyed(rule: JoinRule, output: Relation) -> Relation:
