@@ -17,6 +17,8 @@ const REDIRECTS_MAX = 5;
 const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
 /** 203 is a complete response that a proxy has transformed. */
 const COMPLETE: readonly number[] = [200, 203];
+/** A later page may also answer 204 No Content, which makes it an empty one. */
+const COMPLETE_OR_EMPTY: readonly number[] = [...COMPLETE, 204];
 /** A submission with a wrong address fails within ten seconds. */
 const CONNECT_MS = 8000;
 /** Without `Accept-Encoding`, a server may use any coding. */
@@ -31,6 +33,12 @@ const EMPTY_PAGES_MAX = 100;
 const PAGE_BYTES_MAX = 256 * 1024 * 1024;
 const ONE_PAGE = 'to read only the first page, add followNext=false to the URL';
 
+interface Request {
+  readonly url: URL;
+  /** Those of a successful response. */
+  readonly statuses: readonly number[];
+}
+
 interface Page {
   readonly url: URL;
   readonly content: DownloadedContent;
@@ -44,9 +52,9 @@ export async function download(context: Context, reader: DownloadReader): Promis
   const client = await Client.open(context);
   const late = (): Error => unavailable(context, `no answer within ${CONNECT_MS / 1000} s`);
   await withTimeout(client.reach(), { clock: context.clock, ms: CONNECT_MS, late });
-  const open = (url: URL): Promise<Page> =>
-    openPage(context, client, client.withSuffix(url), reader);
-  const first = await open(client.url);
+  const open = (url: URL, statuses = COMPLETE_OR_EMPTY): Promise<Page> =>
+    openPage(context, client, { url: client.withSuffix(url), statuses }, reader);
+  const first = await open(client.url, COMPLETE);
   if (first.next === null || !context.options.followNext)
     return { chunks: first.chunks, encoding: () => first.content.encoding() };
   const encodings = new Set<string>();
@@ -59,15 +67,17 @@ export async function download(context: Context, reader: DownloadReader): Promis
 async function openPage(
   context: Context,
   client: Client,
-  wanted: URL,
+  wanted: Request,
   reader: DownloadReader,
 ): Promise<Page> {
   const { url, response } = await followRedirects(context, client, wanted);
   const { headers } = response;
-  const redirect = pathOf(url) === pathOf(wanted) ? null : url;
-  const type = parseMediaType(headers['content-type']);
+  const redirect = pathOf(url) === pathOf(wanted.url) ? null : url;
+  // The headers of a 204 response describe no body.
+  const described = response.statusCode === 204 ? {} : headers;
+  const type = parseMediaType(described['content-type']);
   const content = new DownloadedContent(context, type, redirect, reader);
-  const chunks = content.checked(decodedBody(context, headers, client.bodyOf(response)));
+  const chunks = content.checked(decodedBody(context, described, client.bodyOf(response)));
   return { url, content, chunks, next: nextLinkIn(String(headers.link ?? '')) };
 }
 
@@ -135,13 +145,13 @@ function pathOf({ pathname }: URL): string {
 async function followRedirects(
   context: Context,
   client: Client,
-  wanted: URL,
+  wanted: Request,
 ): Promise<{ readonly url: URL; readonly response: IncomingMessage }> {
-  let url = wanted;
+  let { url } = wanted;
   // A timeout has already used up the time that a submission may take.
   const when = (error: unknown): boolean => asRetryable(error)?.kind === 'temporary';
   for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
-    const next = await retrying(context, () => get(client, url), { when });
+    const next = await retrying(context, () => get(client, { ...wanted, url }), { when });
     if (!(next instanceof URL)) return { url, response: next };
     if (isDowngrade(url, next)) {
       const problem = `it redirects from ${url.protocol} to ${next.protocol}; use another URL`;
@@ -153,10 +163,10 @@ async function followRedirects(
 }
 
 /** The response with the content, or the target of a redirect. */
-async function get(client: Client, url: URL): Promise<IncomingMessage | URL> {
+async function get(client: Client, { url, statuses }: Request): Promise<IncomingMessage | URL> {
   const response = await client.send({ method: 'GET', url, headers: HEADERS });
   const { statusCode = 0, headers } = response;
-  if (COMPLETE.includes(statusCode)) return response;
+  if (statuses.includes(statusCode)) return response;
   const target = headers.location ? targetOf(headers.location, url) : null;
   if (!REDIRECTS.includes(statusCode) || target === null) {
     throw await client.failureOf(response, 'check the URL and the credentials', url);

@@ -200,6 +200,17 @@ test('the pages of a download become one file, or are refused', async (t) => {
   await t.throwsAsync(read(['[1]'], {}, 'file:///x'), { message: /links from http: to file:/ });
 });
 
+test('a later page that answers 204 ends the download', async (t) => {
+  const server = await startReceiver(t);
+  server.answer = ({ url }, response) => {
+    if (url.includes('page=2')) response.writeHead(204, { 'content-encoding': 'gzip' }).end();
+    else response.writeHead(200, { link: '<?page=2>; rel="next"' }).end('a\n1\n');
+    return null;
+  };
+  t.is((await downloaded(t, server.url('/a'))).text, 'a\n1\n');
+  await t.throwsAsync(downloaded(t, server.url('/a?page=2')), { message: /204/ });
+});
+
 test('a next page at another origin gets no credentials', async (t) => {
   const other = await servePages(t, ['[3]']);
   const server = await servePages(t, ['[1]', '[2]'], other.url('/0'));
