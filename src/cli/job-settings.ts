@@ -12,7 +12,8 @@ import {
 } from '../job/index.ts';
 import type { Flags } from './options.ts';
 
-const VARIABLE = /^([A-Za-z_]\w*)(?:=(.*))?$/s;
+/** `NAME:=VALUE` declares that the value is no secret, whatever its name. */
+const VARIABLE = /^([A-Za-z_]\w*)(?:(:?=)(.*))?$/s;
 const PARAMETER = /^([\p{L}\p{N}_]+)=(.*)$/su;
 
 /** Null if neither option is given. @throws USAGE, URL_PASSWORD */
@@ -74,13 +75,13 @@ function argumentsOf(text: string): string[] {
 function variablesOf(given: readonly string[]): JobSettings {
   const variables = new Map<string, string | undefined>();
   for (const text of given) {
-    const [, name, value] = VARIABLE.exec(text) ?? [];
+    const [, name, sign, value] = VARIABLE.exec(text) ?? [];
     if (name === undefined) throw usage('--env must be NAME or NAME=VALUE, as in --env REGION=eu');
     if (name.startsWith('RAINSTORM_')) throw usage(`--env cannot set ${name}, which is reserved`);
     if (variables.has(name)) throw usage(`--env ${name} is given twice; pass it once`);
-    if (value !== undefined && isSecretName(name)) {
+    if (sign === '=' && isSecretName(name)) {
       throw usage(
-        `--env ${name}=... would store a secret with the job; set the variable wherever the job runs, and pass --env ${name}`,
+        `--env ${name}=... would store a secret with the job; set the variable wherever the job runs, and pass --env ${name}, or write --env ${name}:=VALUE if it is no secret`,
       );
     }
     if (value !== undefined) refusePassword(value);

@@ -14,7 +14,7 @@ export function secretVariables(stages: readonly unknown[]): Problem[] {
     const names = Object.keys(valueAt(stage, ['env']) ?? {}).filter(isSecretName);
     return names.map((name) => {
       const path = ['stages', index, 'env', name];
-      const remedy = `remove it, set the variable wherever the job runs, and pass --env ${name}`;
+      const remedy = `remove it, set the variable wherever the job runs, and pass --env ${name}, or pass --env ${name}:=VALUE if it is no secret`;
       return { path, says: `${formatKeyPath(path)} would store a secret with the job; ${remedy}` };
     });
   });

@@ -375,7 +375,7 @@ test('update changes arguments and variables, and dlq retry uses the stored ones
 test('arguments and variables that would store a secret or be misread are refused', async (t) => {
   const cwd = folderWith(t, { 'job.py': job('', 'line') });
   for (const [words, message] of [
-    [['--env=API_TOKEN=hunter2'], /would store a secret.*--env API_TOKEN;/],
+    [['--env=API_TOKEN=hunter2'], /would store a secret.*--env API_TOKEN,/],
     [['--env=DB=postgres://app:hunter2@db/shop'], /password/],
     [['--args=--db=postgres://app:hunter2@db/shop'], /password/],
     [['--env=A', '--env=A=1'], /--env A is given twice/],

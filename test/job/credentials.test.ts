@@ -30,6 +30,16 @@ test('options and ordinary parameters with similar names are accepted', (t) => {
   for (const url of urls) t.notThrows(() => refusePassword(url), url);
 });
 
+test('a refusal names the way to pass a value that is no secret', (t) => {
+  t.throws(() => refusePassword('https://api.example/rates?code=DE'), { message: /as cod%65/ });
+  const url = 'https://api.example/rates?cod%65=DE';
+  t.notThrows(() => refusePassword(url));
+  t.is(new URL(url).searchParams.get('code'), 'DE');
+  const settings = (text: string) => settingsOf({ args: undefined, env: [text] });
+  t.throws(() => settings('SORT_KEY=id'), { message: /--env SORT_KEY:=VALUE/ });
+  t.deepEqual(settings('SORT_KEY:=a=b'), { env: { SORT_KEY: 'a=b' }, envFrom: [] });
+});
+
 test('an error masks every value in the query of an HTTP URL', (t) => {
   const messageOf = (url: string) => fault('CONNECTOR_FAILED', { url, problem: 'no' }).message;
   t.is(messageOf('https://a.example/?h=x&v=2'), 'cannot use https://a.example/?h=***&v=***: no');
