@@ -1,11 +1,11 @@
 /** What this command uploads with a cluster job. */
 import { resolve } from 'node:path';
-import type { Service } from '../api/index.ts';
+import type { PackageManifest, Service } from '../api/index.ts';
 import { isLive } from '../control/index.ts';
 import { type JobSpec, specFingerprint } from '../job/index.ts';
-import { collectPackage, type LocalPackage } from '../job-manager/index.ts';
-import { visible } from './format/index.ts';
-import { type Io, write } from './io.ts';
+import { collectPackage, type LocalPackage, readManifest } from '../job-manager/index.ts';
+import { clusterFiles } from './cluster-files.ts';
+import type { Io } from './io.ts';
 import type { Flags } from './options.ts';
 
 interface Upload {
@@ -28,9 +28,14 @@ export async function packageFor(
   const { data, keyFile, passwordFile, passphraseFile, from, to } = flags;
   const own = [data, keyFile, io.env.RAINSTORM_KEY_FILE, passwordFile, passphraseFile, from, to];
   const withheld = own.flatMap((path) => (path ? [resolve(io.cwd, path)] : []));
-  const local = await collectPackage(spec, { env: io.env, withheld });
-  for (const text of local.warnings ?? []) await write(io.stderr, `${visible(text)}\n`);
-  return local;
+  const storedPackage = async () => continued && (await manifestOf(service, continued));
+  return collectPackage(spec, { env: io.env, withheld, storedPackage });
+}
+
+async function manifestOf(service: Service, { name }: JobSpec): Promise<PackageManifest | null> {
+  const { job } = await service.job(name);
+  const { code } = await service.spec(job);
+  return readManifest(clusterFiles(service), job, code?.id);
 }
 
 /** The stored spec of the unfinished job that `spec` resumes; null if there is none. */

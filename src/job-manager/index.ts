@@ -12,7 +12,12 @@ export { isScheduledLoad } from './accept/continued-sources.ts';
 export { previewJob } from './accept/preview-job.ts';
 export { JobManager } from './job-manager.ts';
 export { clientOf, describeClient, forAnyRelease } from './package/client-versions.ts';
-export { type LocalPackage, storePackage, unstorePackage } from './package/job-package.ts';
+export {
+  type LocalPackage,
+  readManifest,
+  storePackage,
+  unstorePackage,
+} from './package/job-package.ts';
 export {
   environmentHere,
   type JobOperators,

@@ -33,6 +33,8 @@ const MANIFESTS_BYTES_MAX = 16 * 1024 * 1024;
 /** The code id before the manifest of an update (G7). */
 const TAG = /^([0-9a-f]{32}) /;
 
+type ReadableFiles = Pick<FileSystem, 'stat' | 'read'>;
+
 /** A package as the client uploads it. */
 export interface LocalPackage {
   readonly manifest: PackageManifest;
@@ -40,8 +42,6 @@ export interface LocalPackage {
   readonly contents: ReadonlyMap<string, Uint8Array>;
   /** The files that scripts name, but that are not uploaded because they are large, hidden or unreadable. */
   readonly left?: readonly string[];
-  /** why it has less than it should have */
-  readonly warnings?: readonly string[];
 }
 
 export function sha256Of(bytes: Uint8Array): string {
@@ -162,7 +162,7 @@ async function unlessMissing(removed: Promise<void>): Promise<void> {
 
 /** The manifest of `job`; null for a job that brought nothing. @throws PACKAGE_DAMAGED */
 export async function readManifest(
-  fs: FileSystem,
+  fs: ReadableFiles,
   job: string,
   code?: string,
 ): Promise<PackageManifest | null> {
@@ -187,7 +187,7 @@ function parsedJson(line: string): unknown {
   }
 }
 
-async function manifestLines(fs: FileSystem, job: string): Promise<string[]> {
+async function manifestLines(fs: ReadableFiles, job: string): Promise<string[]> {
   try {
     const name = manifestName(job);
     const { length } = await fs.stat(name);
@@ -220,7 +220,7 @@ export async function packagedBytes(
   throw damaged(`its ${bytes.length} bytes do not match the submitted SHA-256`);
 }
 
-async function contents(fs: FileSystem, name: string, to: number): Promise<Uint8Array> {
+async function contents(fs: ReadableFiles, name: string, to: number): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [];
   for await (const piece of fs.read(name, { from: 0, to })) pieces.push(piece);
   return Buffer.concat(pieces);

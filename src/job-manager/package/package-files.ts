@@ -11,19 +11,18 @@
  *    name a file without opening it. Hidden files stay, since they often hold secrets.
  * 7. The secret files of connectors never come along.
  * 8. The job's own connectors come along: the entries of `connectors/` that import `rainstorm.connectors`.
- * 9. If an undeclared project (4) or whole packages (5) cannot be uploaded, the job gets a warning and goes without.
+ * 9. A job is refused if its project (4) or whole packages (5) cannot be uploaded, unless it already runs without them.
  */
 
 import { readFile, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { type PackageManifest, VARIABLES_MAX } from '../../api/index.ts';
 import { secretFiles } from '../../connectors/index.ts';
-import { isFault, reasonOf } from '../../core/index.ts';
+import { isFault } from '../../core/index.ts';
 import { isQuery, type JobSpec, operatorCandidates, writtenStage } from '../../job/index.ts';
 import {
   type HostEnvironment,
   importedModules,
-  isDeclaredProject,
   namedEntries,
   ownEnvironment,
   projectRoot,
@@ -43,6 +42,8 @@ export interface Submitter {
   readonly env: HostEnvironment;
   /** Files and folders of the command itself, such as its data directory and cluster key. */
   readonly withheld: readonly string[];
+  /** The package of the job that the command continues, if any. */
+  readonly storedPackage?: () => Promise<PackageManifest | null>;
 }
 
 /**
@@ -53,31 +54,31 @@ export interface Submitter {
 export async function collectPackage(spec: JobSpec, submitter?: Submitter): Promise<LocalPackage> {
   const streams = submitter === undefined ? [] : await streamsOf(spec);
   const root = streams.map(projectRoot).find((folder) => folder !== null) ?? null;
-  const warnings: string[] = [];
-  const scope = {
-    streams,
-    root: null,
-    omittedRoot: root,
-    hasWholePackages: submitter !== undefined,
-  };
-  // Each attempt uploads less than the one before it (9).
-  if (root !== null) {
-    try {
-      return await collect(spec, submitter, { ...scope, root, omittedRoot: null });
-    } catch (error) {
-      if (isDeclaredProject(root) || !isFault(error)) throw error;
-      const loss = 'the job runs without the other files and the dependencies of its project';
-      warnings.push(`${loss}: ${reasonOf(error)}`);
-    }
-  }
+  const hasWholePackages = submitter !== undefined;
   try {
-    return { ...(await collect(spec, submitter, scope)), warnings };
+    return await collect(spec, submitter, { streams, root, omittedRoot: null, hasWholePackages });
+  } catch (error) {
+    const stored = isFault(error) ? await submitter?.storedPackage?.() : null;
+    const partial =
+      stored && (await collectPartly(spec, submitter, { streams, omittedRoot: root }));
+    const places = new Set(partial?.manifest.files.map(({ path }) => path));
+    if (partial && stored.files.every(({ path }) => places.has(path))) return partial;
+    throw error;
+  }
+}
+
+/** Without the project, and if necessary with only the imported modules of each package (9). */
+async function collectPartly(
+  spec: JobSpec,
+  submitter: Submitter | undefined,
+  scope: Pick<Scope, 'streams' | 'omittedRoot'>,
+): Promise<LocalPackage> {
+  try {
+    return await collect(spec, submitter, { ...scope, root: null, hasWholePackages: true });
   } catch (error) {
     if (!isFault(error)) throw error;
-    const loss = 'of its packages, the job gets only the modules that it imports by name';
-    warnings.push(`${loss}: ${reasonOf(error)}`);
+    return collect(spec, submitter, { ...scope, root: null, hasWholePackages: false });
   }
-  return { ...(await collect(spec, submitter, { ...scope, hasWholePackages: false })), warnings };
 }
 
 interface Scope {

@@ -14,7 +14,7 @@ export function projectRoot(script: string): string | null {
 
 /**
  * Whether a project has a `[tool.rainstorm]` table. Any other may only happen to hold the job, so the job runs without
- * it, after a warning, if it cannot be uploaded or installed. The file need not be valid TOML.
+ * it, after a warning, if it cannot be installed. The file need not be valid TOML.
  */
 export function isDeclaredProject(root: string): boolean {
   return /^\ufeff?[ \t]*\[\s*tool\.rainstorm\b/m.test(

@@ -26,15 +26,19 @@ function empty(names: string): Record<string, string> {
   return Object.fromEntries(names.split(/\s+/).map((name) => [name, '']));
 }
 
-async function uploaded(cwd: string, script = 'job.py', env = {}) {
+async function uploaded(cwd: string, script = 'job.py', env = {}, stored?: string[]) {
   const spec = streamJob({ script, data: ['in/*.csv'], to: 'out.jsonl', cwd });
   const withheld = [join(cwd, 'cluster.key')];
-  const { manifest, contents, left, warnings } = await collectPackage(spec, { env, withheld });
+  const file = { bytes: 0, sha256: '', executable: false };
+  const files = stored?.map((path) => ({ ...file, path }));
+  const storedPackage = async () => (files ? { files, scripts: {} } : null);
+  const submitter = { env, withheld, storedPackage };
+  const { manifest, contents, left } = await collectPackage(spec, submitter);
   const paths = manifestSchema.parse(manifest).files.flatMap(({ path, sha256 }) => {
     const bytes = contents.get(sha256) ?? new Uint8Array();
     return path === ARCHIVE ? (unpackArchive(bytes) ?? []).map((file) => file.path) : [path];
   });
-  return { paths: paths.sort(), left, warnings, python: manifest.python };
+  return { paths: paths.sort(), left, python: manifest.python };
 }
 
 test('a project leaves out ignored files, data, environments and secrets', async (t) => {
@@ -104,7 +108,7 @@ test('a project that is too large is refused with its largest files', async (t) 
   t.deepEqual(Object.keys(manifest), ['files', 'scripts'], 'a released job has no project');
 });
 
-test('a job goes without an undeclared project that cannot be uploaded', async (t) => {
+test('a project that cannot be uploaded is refused, unless the job already runs without it', async (t) => {
   for (const [settings, size, cause] of [
     ['', 65, /exceeds 64 MiB.* model\.bin/],
     ['[project', 0, /pyproject\.toml/],
@@ -116,22 +120,25 @@ test('a job goes without an undeclared project that cannot be uploaded', async (
       ...empty('rates.py rates.csv model.bin'),
     });
     truncateSync(join(root, 'model.bin'), size * 2 ** 20);
-    const { paths, python, warnings } = await uploaded(root);
+    await t.throwsAsync(uploaded(root), { message: cause });
+    await t.throwsAsync(uploaded(root, 'job.py', {}, [ARCHIVE]), { message: cause });
+    const { paths, python } = await uploaded(root, 'job.py', {}, ['job.py', 'rates.py']);
     t.deepEqual([paths, python?.project], [['job.py', 'rates.csv', 'rates.py'], undefined]);
-    t.regex(String(warnings), cause);
     t.true(python?.omitted.includes('model.bin'), 'so the job fails if it looks for that file');
   }
 });
 
-test('of a package with too many files, a job gets what it imports and a warning', async (t) => {
+test('a package with too many files needs a project, unless the job already runs without it', async (t) => {
   const modules = Array.from({ length: 520 }, (_, i) => `company/m${i}.py`);
   const root = folderWith(t, {
     'job.py': 'import rainstorm, company.m7',
     ...empty(`company/__init__.py ${modules.join(' ')}`),
   });
-  const { paths, warnings } = await uploaded(root);
+  await t.throwsAsync(uploaded(root), { message: /512 files.*add a pyproject\.toml/s });
+  const { paths } = await uploaded(root, 'job.py', {}, ['job.py', 'company/m7.py']);
   t.deepEqual(paths, ['company/__init__.py', 'company/m7.py', 'job.py']);
-  t.regex(String(warnings), /only the modules that it imports.*512/);
+  writeFileSync(join(root, 'pyproject.toml'), '');
+  t.is((await uploaded(root)).paths.length, 523);
 });
 
 test('an archive with a path that leaves its folder, or a wrong length, is invalid', (t) => {
