@@ -1,4 +1,5 @@
 import type { ClusterService, Service, Submitted } from '../api/index.ts';
+import type { OutputWarning } from '../connectors/index.ts';
 import { fault, isFault, present, sleep } from '../core/index.ts';
 import {
   clusterSpec,
@@ -21,6 +22,7 @@ import { isResting, type JobView } from '../leader/index.ts';
 import { checkLeaderRelease, reachNode } from '../node/index.ts';
 import { awaitAfterRun } from './after-run.ts';
 import { clusterFiles } from './cluster-files.ts';
+import { ClusterMark } from './cluster-mark.ts';
 import { type ClusterRun, submitJob } from './cluster-submit.ts';
 import type { ExitCode } from './command.ts';
 import { Following } from './following.ts';
@@ -91,7 +93,8 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
   const resubmit = run.retry === undefined ? () => submitAgain(run, spec) : undefined;
   const isRetry = submitted.kind === 'retried' || submitted.kind === 'new';
   const retry = isRetry ? run.retry : undefined;
-  return followInCluster({ target, io, flags, copy, resubmit, notes, retry }, job);
+  const continuesOutput = !flags.print;
+  return followInCluster({ target, io, flags, copy, resubmit, notes, retry, continuesOutput }, job);
 }
 
 async function submitAgain(run: ClusterRun, spec: JobSpec): Promise<Submitted> {
@@ -138,6 +141,8 @@ type Followed = Omit<ClusterRun, 'spec'> & {
   readonly obstacle?: string | undefined;
   /** The notes of the submission, which the command has printed. */
   readonly notes?: readonly string[];
+  /** For a followed job on stdout: print only what no earlier run has printed. */
+  readonly continuesOutput?: boolean;
 };
 
 /** Follows `job` until it rests or the user detaches. */
@@ -151,6 +156,7 @@ export async function followInCluster(followed: Followed, first: string): Promis
     target = { ...target, addresses: [...new Set([...target.addresses, ...members])] };
   };
   const printer = new Printer(io, flags.format);
+  const markOf = printedMarks(followed);
   const shownNotes = new Set(followed.notes);
   let ownFingerprint: string | undefined;
   const rebuildOf: Progressed['rebuildOf'] = (service, { first, view }, signal) => {
@@ -166,6 +172,7 @@ export async function followInCluster(followed: Followed, first: string): Promis
         startedAt,
         meet,
         printer,
+        markOf,
         rebuildOf,
       });
       if (typeof outcome === 'number') return outcome;
@@ -205,6 +212,7 @@ function isLoss(error: unknown): boolean {
 interface Progressed {
   readonly startedAt: number;
   readonly printer: Printer;
+  readonly markOf: (service: Service, output: JobSink) => Promise<ClusterMark | undefined>;
   /** What follows a job that has ended, given how the command first and last saw it. */
   readonly rebuildOf: (
     service: Service,
@@ -215,6 +223,17 @@ interface Progressed {
   readonly meet: (members: readonly string[]) => void;
 }
 
+/** A run keeps the mark of its job through all its connections, as it does its printer. */
+function printedMarks({ io, continuesOutput }: Followed): Progressed['markOf'] {
+  let mark: ClusterMark | undefined;
+  return async (service, output) => {
+    if (!continuesOutput || !output.spec.sources.some(({ follow }) => follow)) return undefined;
+    if (mark?.job !== output.id) mark = await ClusterMark.open(service, output, io.stdout);
+    mark.files = service;
+    return mark;
+  };
+}
+
 async function livingMembers(cluster: ClusterService): Promise<string[]> {
   const members = await cluster.members();
   return members.filter(({ status }) => status === 'alive').map(({ address }) => address);
@@ -223,7 +242,7 @@ async function livingMembers(cluster: ClusterService): Promise<string[]> {
 async function followOnce(
   followed: Followed,
   job: string,
-  { startedAt, meet, printer, rebuildOf }: Progressed,
+  { startedAt, meet, printer, markOf, rebuildOf }: Progressed,
 ): Promise<ExitCode | WiderTypes | JobView> {
   const { target, io, flags, copy = null, obstacle } = followed;
   const reached = await reachNode(target);
@@ -247,7 +266,8 @@ async function followOnce(
     const output = printedSink(plan, flags);
     const isPrinted = output !== undefined && isPipe(output.sink.file);
     const fs = clusterFiles(service);
-    printing = output === undefined ? null : printer.open(fs, output);
+    const mark = output && (await markOf(service, output));
+    printing = output === undefined ? null : printer.open(fs, output, mark);
     const broken = Promise.withResolvers<never>();
     broken.promise.catch(() => undefined); // raced below; finish() throws later failures
     printing?.start(broken.reject);
@@ -259,7 +279,8 @@ async function followOnce(
     const next = version ?? (await rebuildOf(service, { first, view }, left.signal));
     if (next) return next;
     const hasEnded = view.state === 'finished' || view.state === 'stopped';
-    if (!left.signal.aborted) await printing?.finish(hasEnded);
+    await (left.signal.aborted ? printing?.close() : printing?.finish(hasEnded));
+    await mark?.save();
     if (isPrinted && io.closed.aborted) {
       await service.stop(first.job, 'now');
       return READER_LEFT;
@@ -271,9 +292,7 @@ async function followOnce(
       return 0;
     }
     if (hasEnded && publishedSinks(plan).length > 0) {
-      for (const each of publishedSinks(plan)) await whenPublished(service, each, io);
-      const ofStdout = isPrinted ? (printing?.warnings() ?? []) : [];
-      const warnings = [...ofStdout, ...(await publishedWarnings(fs, plan))];
+      const warnings = await finalWarnings(service, plan, isPrinted ? printing : null, io);
       following.outputWarnings = () => warnings;
     }
     await (hasEnded ? copy?.finish(service, true) : copy?.stop());
@@ -303,6 +322,18 @@ function printedSink(job: Pick<JobPlan, 'id' | 'spec'>, { print }: Flags): JobSi
   if (sinks.length === 1) return sinks[0];
   const problem = `--print cannot choose among the ${sinks.length} sinks of ${job.spec.name}; set \`file: '-'\` in the sink to print`;
   throw fault('USAGE', { problem });
+}
+
+/** Those of stdout, and of the HyDFS files once they have been written. */
+async function finalWarnings(
+  service: Service,
+  plan: JobPlan,
+  stdout: ResultWriter | null,
+  io: Io,
+): Promise<OutputWarning[]> {
+  for (const each of publishedSinks(plan)) await whenPublished(service, each, io);
+  const published = await publishedWarnings(clusterFiles(service), plan);
+  return [...(stdout?.warnings() ?? []), ...published];
 }
 
 /** Waits for results that are written to their HyDFS file after the job has ended. */

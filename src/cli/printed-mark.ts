@@ -20,7 +20,7 @@ export interface PrintedMark {
 /** For a run that prints all results. */
 export const NO_MARK: PrintedMark = { start: 0, columns: null, store: () => Promise.resolve() };
 
-interface Note {
+export interface PrintedNote {
   readonly bytes: number;
   readonly columns: readonly string[];
 }
@@ -32,16 +32,16 @@ export async function openPrintedMark(
 ): Promise<PrintedMark> {
   if (!output.spec.sources.some(({ follow }) => follow)) return NO_MARK;
   const name = printedFileName(output);
-  const note = isTruncated(stdout) ? null : await readNote<Note>(fs, name);
+  const note = isTruncated(stdout) ? null : await readNote<PrintedNote>(fs, name);
   return {
     start: note?.bytes ?? 0,
     columns: note?.columns.length ? note.columns : null,
-    store: (bytes, columns) => writeNote(fs, name, { bytes, columns } satisfies Note),
+    store: (bytes, columns) => writeNote(fs, name, { bytes, columns } satisfies PrintedNote),
   };
 }
 
 /** Whether stdout is a file that has been emptied for this run, as by `>`, and so needs the earlier results again. */
-function isTruncated(stdout: Io['stdout']): boolean {
+export function isTruncated(stdout: Io['stdout']): boolean {
   if (!('fd' in stdout) || typeof stdout.fd !== 'number') return false;
   const found = fstatSync(stdout.fd);
   return found.isFile() && found.size === 0 && system().isAppending(stdout.fd) !== true;

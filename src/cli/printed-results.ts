@@ -2,8 +2,8 @@
  * Prints the results of a job to stdout.
  *
  * P1  Each run prints all results of its job, from the first one on, including those of an interrupted run
- *     before it. So a run with exit code 0 has printed each result once. But a local run of a followed job
- *     continues after what the earlier ones have printed (`printed-mark.ts`).
+ *     before it. So a run with exit code 0 has printed each result once. But a run of a followed job
+ *     continues after what the earlier ones have printed (`printed-mark.ts`, `cluster-mark.ts`).
  * P2  The table of an upsert sink is printed when the job has ended, because a pipe takes nothing back.
  * P3  A run that loses its connection to the job continues after what it has printed.
  * P4  A CSV header that depends on the results is printed when the run ends. If the input may never

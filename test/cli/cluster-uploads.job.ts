@@ -2,13 +2,23 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
 import { gunzipSync } from 'node:zlib';
 import test from 'ava';
+import { ClusterMark } from '../../src/cli/cluster-mark.ts';
 import { randomId, silentLog, systemRandom } from '../../src/core/index.ts';
-import { clusterSpec, parseJobFile, supportedFeatures, uploadedName } from '../../src/job/index.ts';
+import {
+  clusterSpec,
+  parseJobFile,
+  printedFileName,
+  sinksOf,
+  supportedFeatures,
+  uploadedName,
+} from '../../src/job/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
 import { type Ended, Place, same } from '../e2e/helpers/place.ts';
 import { oneLine } from '../helpers/one-line.ts';
+import { until } from '../helpers/poll.ts';
 
 const data = mkdtempSync(join(tmpdir(), 'rainstorm-uploads-'));
 let node: ClusterNode;
@@ -161,6 +171,51 @@ test.serial('the copy of a followed job grows, and a local file cannot be follow
   t.is((await run.ended).code, 0);
   t.is(place.text('live.txt'), 'ONE\nTWO\n');
 });
+
+test.serial('a followed job continues on stdout, but attach prints everything', async (t) => {
+  const place = new Place(t);
+  await store('counts.csv', 'n\n1\n');
+  const query = ['sql', "FROM 'hydfs:counts.csv'", '--follow', '--format', 'csv'];
+  const run = there(...query, '--name', 'counts');
+  const printed = async (words: readonly string[], last: string): Promise<string> => {
+    const running = place.start(words);
+    await until(() => running.stdout().endsWith(`${last}\n`), { what: `the row ${last}` });
+    running.interrupt();
+    const { code, stdout, stderr } = await running.ended;
+    t.is(code, 0, stderr);
+    return stdout;
+  };
+  t.is(await printed(run, '1'), 'n\n1\n');
+  await node.service.append('counts.csv', Buffer.from('2\n'));
+  t.is(await printed(there('attach', 'counts'), '2'), 'n\n1\n2\n');
+  t.is(await printed(run, '2'), '2\n');
+  await node.service.append('counts.csv', Buffer.from('3\n'));
+  t.is(await printed(run, '3'), '3\n');
+  await place.done(t, there('stop', 'counts'));
+});
+
+test.serial(
+  'the mark of printed results moves on to a new file when its own is full',
+  async (t) => {
+    const spec = parseJobFile(
+      `{sources: [{file: a}], stages: [${JSON.stringify(same)}], sink: {file: '-'}}`,
+      'job.yaml',
+      '/',
+    );
+    const [output] = sinksOf({ id: randomId(systemRandom), spec });
+    const open = () => ClusterMark.open(node.service, output, new PassThrough() as never);
+    const columns = ['c'.repeat(100_000)];
+    const mark = await open();
+    for (let bytes = 1; bytes <= 4; bytes++) await mark.store(bytes, columns);
+    t.like(await open(), { start: 4, columns });
+    const files = await node.service.list(printedFileName(output));
+    t.deepEqual(
+      files.map(({ name }) => name),
+      [`${printedFileName(output)}.1`],
+    );
+    await node.service.remove(files[0].name);
+  },
+);
 
 test.serial(
   'an unfinished job resumes over its upload only while the file is unchanged',
