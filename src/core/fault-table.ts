@@ -100,7 +100,7 @@ export const faultTable = {
   SOURCE_HAS_OWN_OUTPUT: {
     domain: 'user',
     exit: 2,
-    says: "{source} includes earlier results in the job's output folder, such as {part}, so their rows would be written again; write to a folder outside the source",
+    says: "{source} includes earlier results in the job's output folder, such as {part}, so their rows would be written again; narrow the source or write to a folder outside it, or add readOutput=true to the source's URL to read them on purpose",
   },
   SOURCE_IS_ARCHIVE: {
     domain: 'user',

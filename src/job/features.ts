@@ -110,6 +110,8 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     sources.some(({ connector }) => Object.hasOwn(Object(connector?.checked), 'hasDeletedRows')),
   's3-encryption': (spec) =>
     sinkSpecs(spec).some(({ connector }) => connector?.options.encryption !== undefined),
+  's3-read-output': ({ sources }) =>
+    sources.some(({ connector }) => connector?.options.readOutput !== undefined),
   'kafka-sink-pattern': (spec) =>
     sinkSpecs(spec).some(
       ({ file, connector }) => connector?.kind === 'kafka' && /[*?{]/.test(file),

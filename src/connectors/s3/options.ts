@@ -25,6 +25,8 @@ const connection = {
 export const sourceOptions = z.strictObject({
   ...connection,
   poll: duration.default('5s').describe('a duration such as 30s'),
+  /** It may include the parts that earlier runs have written to a sink of the job. */
+  readOutput: z.boolean().optional(),
 });
 
 export const sinkOptions = z.strictObject({

@@ -470,6 +470,11 @@ s3Test(
       t.true(refused.stderr.includes(`s3://test/${key} includes earlier results`), refused.stderr);
     }
     t.is((await copy('own/')).code, 0);
+    const own = { url: s3.url(part), readOutput: true };
+    await place.done(
+      t,
+      place.job({ sources: [own], stages: [same], sink: { file: 'out.txt', format: 'value' } }),
+    );
   },
 );
 
