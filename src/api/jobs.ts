@@ -125,6 +125,8 @@ export interface JobSize {
   readonly job: string;
   /** It has stored a dead letter, which may have been retried or dismissed since. */
   readonly hasLetters?: true;
+  /** It has stored warnings or notes. */
+  readonly hasWarnings?: true;
   /** Null for a job that is not remembered. */
   readonly name: string | null;
   readonly bytes: number;

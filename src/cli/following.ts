@@ -168,8 +168,8 @@ export class Following {
       .map((each) => visible(jobWarningLine(each)));
   }
 
-  #isHidden({ isNote }: JobWarning): boolean {
-    return Boolean(isNote && this.#options.io.isSilent);
+  #isHidden({ isNote, isGap }: JobWarning): boolean {
+    return Boolean(isNote && !isGap && this.#options.io.isSilent);
   }
 
   /** The warnings that this command has not shown yet. `--quiet` does not hide them. */

@@ -4,6 +4,7 @@ import {
   type Clock,
   type Fault,
   fault,
+  isGapLine,
   isWarningLine,
   systemClock,
   withoutQueryValues,
@@ -83,7 +84,8 @@ export function tryWrite(stream: NodeJS.WriteStream, text: string | Uint8Array):
   });
 }
 
-/** Prints a line about a run on stderr. With --silent, it prints only one that is marked as a warning. */
+/** Prints a line about a run on stderr. With --silent, it prints only one that is marked as a warning or a gap. */
 export async function inform(io: Io, text: string): Promise<void> {
-  if (!io.isSilent || isWarningLine(text)) await write(io.stderr, `${withoutQueryValues(text)}\n`);
+  const isShown = !io.isSilent || isWarningLine(text) || isGapLine(text);
+  if (isShown) await write(io.stderr, `${withoutQueryValues(text)}\n`);
 }

@@ -100,6 +100,7 @@ export { asRetryable, failed } from './external/errors.ts';
 export { type Connection, connect, Outage } from './external/outage.ts';
 export { REASON_CHARS_MAX, RejectedRecords } from './external/rejected-records.ts';
 export { inRound } from './external/round.ts';
+export { headOf } from './files/file-head.ts';
 export { afterTime, logFileAt } from './files/log-folder.ts';
 export { withoutCompressionSuffix } from './files/rotated-names.ts';
 export { HydfsSink } from './hydfs/hydfs-sink.ts';

@@ -82,6 +82,11 @@ export const sourceFaults = {
     exit: 2,
     says: 'cannot read {source}: {table} is a table in the {format} format, {reason}; export the table as plain Parquet, and read that',
   },
+  SOURCE_TABLE_UNDERSCORE: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot tell whether {file} is data of the table {source}, because Spark and pyarrow skip names that start with an underscore; if it is, rename it; otherwise move it, or leave it out with a pattern such as [!_]*',
+  },
   SOURCE_TABLE_INCOMPLETE: {
     domain: 'user',
     exit: 2,
@@ -185,7 +190,12 @@ export const sourceFaults = {
   SOURCE_LOG_GONE: {
     domain: 'user',
     exit: 1,
-    says: 'the file that the job was reading as {source} is gone, and may have had further lines; put it back as {source}.1 and run the same command again, or add --on-gap skip to continue without it',
+    says: 'the file that the job was reading as {source} is gone or was truncated, and may have had further lines; put it back as {source}.1 and run the same command again, or add --on-gap skip to continue without it',
+  },
+  SOURCE_REMOVED: {
+    domain: 'user',
+    exit: 1,
+    says: '{source} was removed, and only its size suggests that the job had read all of it; add --on-gap skip to continue with the next file',
   },
   SOURCE_OVERWRITTEN: {
     domain: 'user',

@@ -84,6 +84,8 @@ export {
 export { truncate } from './truncate.ts';
 export { UncachedFile } from './uncached-file.ts';
 export {
+  gapLine,
+  isGapLine,
   isWarningLine,
   receivedWarning,
   unlistedWarning,

@@ -16,6 +16,7 @@ type WarningParameters<C extends WarningCode> = {
 };
 
 const PREFIX = 'warning: ';
+const GAP_PREFIX = 'gap: ';
 
 export function warning<C extends WarningCode>(code: C, parameters: WarningParameters<C>): Warning {
   return fillTemplate(warningTable[code].says, parameters) as Warning;
@@ -41,4 +42,13 @@ export function warningLine(message: Warning): string {
 
 export function isWarningLine(line: string): boolean {
   return line.startsWith(PREFIX);
+}
+
+/** The line that reports input which a job has skipped with the user's consent. */
+export function gapLine(message: string): string {
+  return GAP_PREFIX + message;
+}
+
+export function isGapLine(line: string): boolean {
+  return line.startsWith(GAP_PREFIX);
 }

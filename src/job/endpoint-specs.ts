@@ -161,7 +161,12 @@ export interface SourceSpec {
   readonly escapes?: boolean | undefined;
   /** The file of a followed log when the job was accepted: its first attempt may come after a rotation. */
   readonly began?:
-    | { readonly inode: number; readonly size: number; readonly modifiedMs: number }
+    | {
+        readonly inode: number;
+        readonly size: number;
+        readonly modifiedMs: number;
+        readonly head?: FileHead | undefined;
+      }
     | undefined;
   /** Whether to skip rows that repeat the CSV header, as in files that were concatenated. */
   readonly skipsHeaders?: boolean | undefined;
@@ -322,4 +327,10 @@ export function decimalPlace(column: FieldRef, names: readonly string[]): number
   if (typeof column === 'number') return column < names.length ? column : -1;
   if (names.includes(column)) return names.indexOf(column);
   return names.findIndex((name) => name.toLowerCase() === column.toLowerCase());
+}
+
+/** The length and the checksum of a file's first bytes. */
+export interface FileHead {
+  readonly bytes: number;
+  readonly crc: number;
 }

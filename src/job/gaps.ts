@@ -10,6 +10,7 @@ import { isFault } from '../core/index.ts';
 import { jsonLines } from './dead-letter.ts';
 import type { JobPlan } from './job-plan.ts';
 import type { GAP_CHOICES } from './job-schema.ts';
+import type { JobWarning } from './warnings.ts';
 
 export type GapChoice = (typeof GAP_CHOICES)[number];
 
@@ -29,4 +30,9 @@ export async function readGapChoice(
     if (!isFault(error, 'FILE_MISSING')) throw error;
   }
   return newest;
+}
+
+/** Reports input that the job has skipped with the user's consent. Unlike other notes, it is never hidden. */
+export function gapNote(message: string): JobWarning {
+  return { topic: message, message, isNote: true, isGap: true };
 }

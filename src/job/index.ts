@@ -74,7 +74,7 @@ export {
   SINK_KEEP,
   SOURCE_FORMATS,
 } from './endpoint-schemas.ts';
-export type { ConnectorSpec } from './endpoint-specs.ts';
+export type { ConnectorSpec, FileHead } from './endpoint-specs.ts';
 export {
   type ColumnUses,
   type CsvOptions,
@@ -160,7 +160,7 @@ export {
   readFreshness,
   warningsOfFreshness,
 } from './freshness.ts';
-export { type GapChoice, gapChoiceFileName, readGapChoice } from './gaps.ts';
+export { type GapChoice, gapChoiceFileName, gapNote, readGapChoice } from './gaps.ts';
 export { isHeldBehindStage } from './held-queries.ts';
 export { type JobCode, nextCode } from './job-code.ts';
 export {

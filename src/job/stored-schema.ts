@@ -156,7 +156,12 @@ const storedJob = z.strictObject({
       recordsBefore: z.int().min(0).optional(),
       splits: z.strictObject({ ticks: z.boolean(), inOrder: z.boolean().optional() }).optional(),
       began: z
-        .strictObject({ inode: z.number(), size: z.number(), modifiedMs: z.number() })
+        .strictObject({
+          inode: z.number(),
+          size: z.number(),
+          modifiedMs: z.number(),
+          head: z.strictObject({ bytes: z.int(), crc: z.number() }).optional(),
+        })
         .optional(),
     },
     STORED_SOURCES_MAX,

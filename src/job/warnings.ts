@@ -6,15 +6,26 @@
  * A task appends a warning before it commits the batch that raised it, and adds 1 to its `warnings`
  * count. Several tasks and attempts may append the same topic; readers keep the first.
  */
-import { isFault, type Warning, warningLine } from '../core/index.ts';
+import { gapLine, isFault, type Warning, warningLine } from '../core/index.ts';
 import { jsonLines } from './dead-letter.ts';
 
 /** A note takes the same way, but only states what the job has done, and is printed without the prefix. */
 export type JobWarning =
-  | { readonly topic: string; readonly message: Warning; readonly isNote?: undefined }
-  | { readonly topic: string; readonly message: string; readonly isNote: true };
+  | {
+      readonly topic: string;
+      readonly message: Warning;
+      readonly isNote?: undefined;
+      readonly isGap?: undefined;
+    }
+  | {
+      readonly topic: string;
+      readonly message: string;
+      readonly isNote: true;
+      readonly isGap?: true;
+    };
 
 export function jobWarningLine(stored: JobWarning): string {
+  if (stored.isGap) return gapLine(stored.message);
   return stored.isNote ? stored.message : warningLine(stored.message);
 }
 

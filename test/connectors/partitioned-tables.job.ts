@@ -140,7 +140,7 @@ test('only known bookkeeping is skipped, and a pattern can name it but adds no f
   script(place, 'jsonl()');
   const selections = {
     't/*': ['_own.json'],
-    't/**/*.json': ['_own.json', 'k=1/a.json'],
+    't/**/[!_]*.json': ['k=1/a.json'],
     't/_S*': ['_SUCCESS'],
     't/_temporary/*/*': ['_temporary/0/b.json'],
     't/k=1': ['k=1/a.json'],
@@ -156,9 +156,15 @@ test('only known bookkeeping is skipped, and a pattern can name it but adds no f
       expected.map((name) => ({ name })),
     );
   }
-  const said = await place.done(t, ['run', 'read.py', 't/**/*.json', '--to', 'out.txt']);
-  t.deepEqual(parsed(place.text()), [{ name: '_own.json' }, { name: 'k=1/a.json' }]);
-  t.regex(said, /includes _own\.json, although Spark and pyarrow skip/);
+  for (const table of ['t', 't/**/*.json']) {
+    const refusal = /cannot tell whether _own\.json is data of the table/;
+    const { code, stderr } = await place.run(['run', 'read.py', table, '--to', 'out.txt']);
+    t.regex(stderr, refusal);
+    t.is(code, 2);
+    t.regex(plainPython(place, table).stderr, refusal);
+  }
+  const said = await place.done(t, ['run', 'read.py', 't/**/[!_]*.json', '--to', 'out.txt']);
+  t.deepEqual(parsed(place.text()), [{ name: 'k=1/a.json' }]);
   t.regex(oneLine(said), /do not add the column k; if you need it, read t\/ instead/);
 });
 

@@ -1,6 +1,16 @@
 /** A followed file is replaced, while its reader runs or between two attempts. */
-import { copyFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  copyFileSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
 import { FollowedLog } from '../../src/connectors/files/followed-log.ts';
 import { isFault, silentLog, systemClock } from '../../src/core/index.ts';
@@ -45,13 +55,17 @@ interface Change {
   readonly skipsGaps?: boolean;
   /** How many of the two old records have been read. */
   readonly read?: number;
+  /** A line is appended first, and the reader measures its backlog. */
+  readonly seesMore?: boolean;
+  /** The position has no checksum of an unread file, as in 1.1.0. */
+  readonly lacksHead?: boolean;
 }
 
 /** What is read after `OLD` has been replaced with `text`, or the code of the error. */
 async function outcome(
   t: ExecutionContext,
   source: SourceSpec,
-  { save, text, resumes, skipsGaps = false, read = 2 }: Change,
+  { save, text, resumes, skipsGaps = false, read = 2, seesMore, lacksHead }: Change,
 ): Promise<string> {
   const path = join(tmpDir(t), 'prices');
   const kernels = new KernelPool({ threads: 0, log: silentLog });
@@ -72,10 +86,16 @@ async function outcome(
   let log = await FollowedLog.begin(options);
   t.teardown(() => log.close());
   if (read > 0) await log.take(0, read);
+  if (seesMore) {
+    appendFileSync(path, '5,50\n');
+    await log.unreadBytes();
+  }
   if (resumes) await log.close();
   save(path, text);
   try {
-    if (resumes) log = await FollowedLog.resume(options, structuredClone(log.place));
+    const place = structuredClone(log.place);
+    const files = lacksHead ? place.files.map(({ head: _, ...file }) => file) : place.files;
+    if (resumes) log = await FollowedLog.resume(options, { ...place, files });
     const cut = await log.take(read, 100);
     return Buffer.from(cut?.text ?? []).toString();
   } catch (error) {
@@ -145,6 +165,44 @@ test('a log whose file is gone when it resumes fails the job, unless that skips 
     t.is(await outcome(t, LOG, change), 'SOURCE_LOG_GONE');
     t.is(await outcome(t, LOG, { ...change, skipsGaps: true }), OTHER);
   }
+});
+
+test('an unread file is recognized by its content', async (t) => {
+  const unread = { resumes: true, read: 0 };
+  const restored: Save = (path, text) => {
+    byRename(path, text);
+    writeFileSync(`${path}.1`, 'from before the job\n');
+  };
+  const compressed: Save = (path, text) => {
+    writeFileSync(`${path}.1.gz`, gzipSync(readFileSync(path)));
+    byRename(path, text);
+  };
+  const rotatedTwice: Save = (path, text) => {
+    writeFileSync(`${path}.1.gz`, gzipSync('a later file\n'));
+    byRename(path, text);
+  };
+  t.is(await outcome(t, LOG, { ...unread, save: restored, text: OLD + OTHER }), OLD + OTHER);
+  for (const save of [compressed, keepingOld('.1'), keepingOld('.1', copyFileSync)])
+    t.is(await outcome(t, LOG, { ...unread, save, text: OTHER }), OLD);
+  for (const save of [inPlace, byRename, rotatedTwice])
+    t.is(await outcome(t, LOG, { ...unread, save, text: OTHER }), 'SOURCE_LOG_GONE');
+});
+
+test('without a checksum, an unread file is gone only if no file can be its copy', async (t) => {
+  const change = { save: byRename, resumes: true, read: 0, lacksHead: true };
+  t.is(await outcome(t, LOG, { ...change, text: OLD }), OLD);
+  t.is(await outcome(t, LOG, { ...change, text: '3,3\n' }), 'SOURCE_LOG_GONE');
+});
+
+test('a truncation fails a running job that has seen lines which it has not read', async (t) => {
+  for (const unread of [{ read: 0 }, { seesMore: true }]) {
+    const change = { ...unread, save: inPlace, text: OTHER, resumes: false };
+    t.is(await outcome(t, LOG, change), 'SOURCE_LOG_GONE');
+    t.is(await outcome(t, LOG, { ...change, text: '' }), 'SOURCE_LOG_GONE');
+    t.is(await outcome(t, LOG, { ...change, skipsGaps: true }), OTHER);
+  }
+  const save = keepingOld('.1', copyFileSync);
+  t.is(await outcome(t, LOG, { save, text: OTHER, resumes: false, seesMore: true }), '5,50\n');
 });
 
 test('a rotated copy is found although its time was rounded down', async (t) => {

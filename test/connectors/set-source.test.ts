@@ -141,7 +141,7 @@ for (const [kind, content] of Object.entries({
   });
 }
 
-test('a followed folder of 1.0.0 resumes without its last file if its offset is at the end', async (t) => {
+test('a followed folder of 1.0.0 resumes without its last file only if it skips gaps', async (t) => {
   const fs = await openFiles(simDisk().mount());
   await store(fs, { 'in/a': TABLE });
   const open = await accept(fs, 'format: csv, follow: true');
@@ -157,6 +157,8 @@ test('a followed folder of 1.0.0 resumes without its last file if its offset is 
   await store(fs, { 'in/b': 'n,name\n3,three\n' });
 
   await t.throwsAsync(open(positions[0]), { code: 'FILE_MISSING' });
+  await t.throwsAsync(open(positions[1]), { code: 'SOURCE_REMOVED' });
+  await store(fs, { 'jobs/j/on-gap': '"skip"\n' });
   const warnings: string[] = [];
   const source = await open(positions[1], {
     warn: async ({ message }) => void warnings.push(message),
@@ -164,10 +166,7 @@ test('a followed folder of 1.0.0 resumes without its last file if its offset is 
   t.teardown(() => source.close());
   const values = [...(await valuesOf(source, 2)), ...(await valuesOf(source, 2))];
   t.deepEqual(values, ['{"n":"3","name":"three"}']);
-  t.regex(
-    String(warnings),
-    /in\/a was removed; judging by its size, an earlier release had read all/,
-  );
+  t.regex(String(warnings), /in\/a was removed, and may have had further records/);
 });
 
 /** A followed folder whose first file was read. `look` lets time pass, and gives the new records. */

@@ -102,10 +102,11 @@ test('a job whose log is gone fails, and resumes with --on-gap skip', async (t) 
   const { code, stderr } = await place.run(words);
   t.regex(stderr, /app\.log is gone/);
   t.is(code, 1);
-  const skipping = place.start([...words, '--on-gap', 'skip']);
+  const skipping = place.start([...words, '--on-gap', 'skip', '--silent']);
   await place.untilLines(2);
   skipping.interrupt();
-  await skipping.ended;
+  t.regex((await skipping.ended).stderr, /^gap: lines of .*app\.log may be missing after byte 4/m);
+  t.regex((await place.run(['status'])).stdout, /1 gap skipped/);
   t.deepEqual(place.lines(), ['{"line":"one"}', '{"line":"two"}']);
 });
 

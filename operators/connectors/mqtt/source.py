@@ -137,7 +137,7 @@ class MqttSource(Source):
     async def _lose_session(self) -> None:
         problem = "the broker no longer has the job's session, so the messages since its last connection are lost"
         if self.context.options['onGap'] == 'skip':
-            self.context.warn(problem)
+            self.context.report_gap(problem)
             return
         await self.release()  # or the next attempt would take the new session for the old one
         raise ConnectorError(f'{problem}; add onGap=skip to the URL to continue without them')

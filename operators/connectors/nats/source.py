@@ -181,7 +181,7 @@ class NatsSource(Source):
     def _lose(self, problem: str) -> None:
         if self.context.options['onGap'] != 'skip':
             raise ConnectorError(f'{problem}; add onGap=skip to the URL to continue without them')
-        self.context.warn(problem)
+        self.context.report_gap(problem)
 
     def _rows(self, messages: list[Msg]) -> list[bytes | BadRecord]:
         field = self.context.options['subjectField']

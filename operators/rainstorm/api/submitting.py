@@ -38,7 +38,7 @@ LOG_BYTES_MAX = 1 << 20
 _PLACE = ('data', 'cluster', 'key_file')
 _ACCEPTED = re.compile(r'^job .+ \(([0-9a-f]{8})\) (?:starts|resumed|is already running|has already finished)', re.M)
 _NOT_COPIED = re.compile(r'^the results are written to the HyDFS file ', re.M)
-_WARNING = re.compile(r'^warning: (.+)', re.M)
+_WARNING = re.compile(r'^(?:warning: |(?=gap: ))(.+)', re.M)
 _ERROR = re.compile(r'^rainstorm: ', re.M)
 
 
@@ -327,7 +327,7 @@ def submit(file: str | os.PathLike[str], /, *inputs: str | os.PathLike[str], **o
     note_use()
     given = [os.fspath(path) for path in (file, *inputs)]
     paths = [f'./{path}' if path.startswith('-') else path for path in given]
-    # Job reads the messages of the command, and shows only its warnings.
+    # Job reads the messages of the command, and shows only its warnings and skipped gaps.
     return Job(program, [*paths, *_option_words({'quiet': True, **options, 'silent': False})], options)
 
 

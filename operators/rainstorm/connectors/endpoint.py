@@ -69,6 +69,7 @@ class Context:
         base_dir: The folder that relative paths start from.
         is_on_cluster: Whether the task may run on any node, so that a local path cannot work.
         warn: Shows a warning to the user, once for each text.
+        report_gap: Reports input that a source has skipped with the user's consent. `status` counts such gaps.
 
     Example:
         >>> from rainstorm.connectors import Context
@@ -87,6 +88,7 @@ class Context:
     base_dir: str = '.'
     is_on_cluster: bool = False
     warn: Callable[[str], None] = field(default=_warn, repr=False)
+    report_gap: Callable[[str], None] = field(default=_warn, repr=False)
 
     @property
     def address(self) -> SplitResult:

@@ -186,12 +186,12 @@ class Relay:
                 connection.close()
 
     def _read_log(self) -> bool:
-        """Passes warnings on. False at the end."""
+        """Passes warnings and skipped gaps on. False at the end."""
         start, data = self.log.rfind('\n') + 1, os.read(self._stderr, 1 << 16)
         self.log += data.decode(errors='replace')
         for temporary, shown in self.shown_paths.items():
             self.log = self.log.replace(temporary, shown)
-        for warning in re.findall(r'^(warning: .*)\n', self.log[start:], re.MULTILINE):
+        for warning in re.findall(r'^((?:warning|gap): .*)\n', self.log[start:], re.MULTILINE):
             say(warning)
         return bool(data)
 

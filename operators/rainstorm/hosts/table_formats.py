@@ -69,6 +69,7 @@ def uncommitted_files(source: str, root: str, files: Sequence[str], is_pattern: 
     data = [file for file in files if basename(dirname(file)) not in logs]
     parents = set(map(dirname, data)) if files else {root}
     skipped: set[str] = set()
+    logged: list[str] = []
     # Hudi's partitions may have any names, so its log may be in any folder above.
     top = '' if any(re.search(HUDI_FILE, file) for file in data) else root
     for table in sorted({table for parent in parents for table in _possible_tables(parent, top)}):
@@ -77,6 +78,7 @@ def uncommitted_files(source: str, root: str, files: Sequence[str], is_pattern: 
             continue
         log = join(table, LOGS[kind][0])
         prefix = join(table, '')
+        logged.append(prefix)
         inside = [file for file in data if file.startswith(prefix)]
         refusal: str | None = None
         try:
@@ -98,9 +100,24 @@ def uncommitted_files(source: str, root: str, files: Sequence[str], is_pattern: 
                 f'cannot read {source}: {table}/ is a table in the {kind} format, {refusal}; '
                 'export the table as plain Parquet, and read that'
             )
+    _refuse_underscores(source, root, files, logged)
     if skipped:
         say(f'{source}: skipping files that Spark has not committed in _spark_metadata ({len(skipped)})')
     return skipped
+
+
+def _refuse_underscores(source: str, root: str, files: Sequence[str], logged: Sequence[str]) -> None:
+    """Other readers skip such a file of a table. In the `logged` folders, a commit log says whether it is data."""
+    paths = {file: file.removeprefix(join(root, '')) for file in files}
+    odd = [file for file, path in paths.items() if re.search(r'(?:^|/)_[^=/]*(?:/|$)', path)]
+    unclear = [file for file in odd if not file.startswith(tuple(logged))]
+    is_table = any(re.search(r'=.*/|\.parquet$', path) for path in paths.values())
+    if unclear and is_table and len(odd) < len(files):
+        raise Unreadable(
+            f'cannot tell whether {paths[min(unclear)]} is data of the table {source}, because Spark and pyarrow skip '
+            'names that start with an underscore; if it is, rename it; otherwise move it, or leave it out with a '
+            'pattern such as [!_]*'
+        )
 
 
 def _refuse_lost_rows(source: str, gap: str | None, unknown: set[str], missing: Sequence[str]) -> None:

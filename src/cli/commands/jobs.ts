@@ -2,6 +2,7 @@
 
 import type { Service } from '../../api/index.ts';
 import { humanCount, isFault, sleep, warning, warningLine } from '../../core/index.ts';
+import { readWarnings } from '../../job/index.ts';
 import {
   describeStaleViews,
   describeUnfitNodes,
@@ -28,6 +29,8 @@ interface StoredFacts {
   readonly bytes: number | null;
   /** The open dead letters that its results lack. */
   readonly deadLetters: number;
+  /** What it has skipped because of `onGap`; absent for nothing. */
+  readonly gaps?: readonly string[];
 }
 
 type ListedJob = JobView & StoredFacts;
@@ -74,13 +77,15 @@ function conditionOf(job: JobView): string | null {
 }
 
 function withMissingRecords(
-  { deadLetters, lost }: ListedJob,
+  { deadLetters, lost, gaps = [] }: ListedJob,
   condition: string | null,
 ): string | null {
   const failed = `${humanCount(deadLetters)} failed ${deadLetters === 1 ? 'record' : 'records'}`;
+  const skipped = `${humanCount(gaps.length)} ${gaps.length === 1 ? 'gap' : 'gaps'} skipped`;
   const texts = [
     ...(deadLetters === 0 ? [] : [failed]),
     ...(lost === undefined ? [] : [`${humanCount(lost)} lost at the source`]),
+    ...(gaps.length === 0 ? [] : [skipped]),
     ...(condition === null ? [] : [condition]),
   ];
   return texts.length === 0 ? null : texts.join('; ');
@@ -135,9 +140,12 @@ async function listed(service: Service, io: Io): Promise<readonly ListedJob[]> {
 
 async function storedFacts(service: Service): Promise<Map<string, StoredFacts>> {
   const facts = new Map<string, StoredFacts>();
-  for (const { job, bytes, hasLetters } of await service.sizes()) {
+  for (const { job, bytes, hasLetters, hasWarnings } of await service.sizes()) {
     const letters = hasLetters ? await openLetters(service, job) : { own: 0, earlier: 0 };
-    facts.set(job, { bytes, deadLetters: letters.own + letters.earlier });
+    const warnings = hasWarnings ? await readWarnings(service, job) : [];
+    const gaps = warnings.filter(({ isGap }) => isGap).map(({ message }) => message);
+    const deadLetters = letters.own + letters.earlier;
+    facts.set(job, { bytes, deadLetters, ...(gaps.length > 0 && { gaps }) });
   }
   return facts;
 }

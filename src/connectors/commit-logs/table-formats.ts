@@ -23,6 +23,7 @@
  */
 import { fault, isFault, reasonOf } from '../../core/index.ts';
 import { encodeDeletedRows } from '../parquet/deleted-rows.ts';
+import { refuseUnderscores } from '../paths/bookkeeping.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
 import type { CommitLog, OpenFolder, Snapshot } from './commit-log.ts';
 import { DELTA_LOG, DeltaLog } from './delta-log.ts';
@@ -75,6 +76,8 @@ export interface TableSearch {
   readonly readsNewFiles?: boolean | undefined;
   /** A table that lacks files is read without them (4). */
   readonly skipsGaps?: boolean | undefined;
+  /** Receives a description of what such a table lacks. */
+  readonly onGap?: ((gap: string) => Promise<void> | undefined) | undefined;
   /** Receives the rows to skip in a file (`deleted-rows.ts`). Without it, a table that has some is refused. */
   readonly onDeleted?: ((file: string, rows: string) => void) | undefined;
   /** Some names in a folder; null if it does not exist. */
@@ -116,13 +119,16 @@ export class TableLogs {
    * The files to read. They are those of `search`, and any others that a log lists in its folder. A
    * source that selects only the log itself is allowed.
    * @throws SOURCE_TABLE_EMPTY, SOURCE_TABLE_FORMAT, SOURCE_TABLE_INCOMPLETE,
-   * SOURCE_TABLE_REWRITTEN, SOURCE_TABLE_UNCONFIRMED, SOURCE_TABLE_VACUUMED, SOURCE_UNREADABLE
+   * SOURCE_TABLE_REWRITTEN, SOURCE_TABLE_UNCONFIRMED, SOURCE_TABLE_UNDERSCORE, SOURCE_TABLE_VACUUMED,
+   * SOURCE_UNREADABLE
    */
   async committed(search: TableSearch): Promise<readonly string[]> {
     const { source, files, known = [], isFollowed } = search;
     const kept = new Set(files);
     const order = new Map<string, number>();
-    for (const [table, format] of await this.#tablesOf(search)) {
+    const tables = await this.#tablesOf(search);
+    refuseUnderscores(search, [...tables.keys()]);
+    for (const [table, format] of tables) {
       const listed = pathsIn(table, files);
       const earlier = pathsIn(table, known);
       const found = await this.#find(search, { table, format, paths: listed }, earlier);
@@ -136,12 +142,12 @@ export class TableLogs {
       for (const path of listed) if (!chosen.has(path)) kept.delete(table + path);
       for (const path of paths) kept.add(table + path);
 
-      refuseGap(search, found, missing.at(0));
+      await passGap(search, found, missing.at(0));
       const skipped = format === SPARK ? listed.length - paths.length : 0;
       // The part of a log that is missing may have committed the files that it does not list.
       const hasUnlisted = paths.length < listed.length;
-      if (hasUnlisted && !search.known) refuseGap(search, found, snapshot.gap);
-      if (!search.isPattern && !search.known) refuseGap(search, found, snapshot.lostStart);
+      if (hasUnlisted && !search.known) await passGap(search, found, snapshot.gap);
+      if (!search.isPattern && !search.known) await passGap(search, found, snapshot.lostStart);
       if (skipped > 0 && !isFollowed) search.note?.(noteOnUncommitted(source, skipped));
       if (snapshot.unconfirmed !== undefined && !search.known && !search.skipsGaps) {
         const about = { ...faultDetails(search, found), file: snapshot.unconfirmed };
@@ -342,9 +348,15 @@ function checkLayout(search: TableSearch, found: FoundTable): void {
 }
 
 /** @throws SOURCE_TABLE_INCOMPLETE (4) */
-function refuseGap(search: TableSearch, found: FoundTable, file: string | undefined): void {
-  if (file === undefined || search.skipsGaps) return;
-  throw fault('SOURCE_TABLE_INCOMPLETE', { ...faultDetails(search, found), file });
+async function passGap(
+  search: TableSearch,
+  found: FoundTable,
+  file: string | undefined,
+): Promise<void> {
+  if (file === undefined) return;
+  if (!search.skipsGaps)
+    throw fault('SOURCE_TABLE_INCOMPLETE', { ...faultDetails(search, found), file });
+  await search.onGap?.(`${search.source} is read although ${file} is missing`);
 }
 
 /** Missing files count only when a job starts, and never for a pattern (4). */

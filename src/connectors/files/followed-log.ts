@@ -16,11 +16,11 @@
  *     completed. `last-line.ts` decides that for the newest file.
  * R4  No unread line is passed over, unless the job skips gaps. A file that disappears while it is not
  *     open may have grown first, so the reader does not continue with a later one. Nor does it after
- *     a truncation without a copy, unless it had read to the end.
+ *     a truncation without a copy, unless it had read all that it had seen of the file.
  */
 import { type Clock, fault, type Logger, present } from '../../core/index.ts';
-import type { JobWarning } from '../../job/index.ts';
-import { NO_FILE } from '../source-input.ts';
+import { gapNote, type JobWarning } from '../../job/index.ts';
+import { headOf } from './file-head.ts';
 import { ContentReplaced } from './growing-file.ts';
 import { isTextLog, LastLine, type Writers } from './last-line.ts';
 import { type LogFile, type LogFiles, type LogNeighbours, logFileAt } from './log-folder.ts';
@@ -89,6 +89,8 @@ export class FollowedLog {
   #hasGap = false;
   /** The file last seen at the path, as long as nothing has been read from it. */
   #unread: LogGeneration | null = null;
+  /** `begin` has opened that file, and no read has been tried yet. */
+  #isBeforeFirstRead = false;
   #bytesBefore = 0;
   #crcBefore = 0;
   #rotatedAt = 0;
@@ -106,7 +108,9 @@ export class FollowedLog {
   static async begin(options: FollowedLogOptions): Promise<FollowedLog> {
     const log = new FollowedLog(options);
     log.#unread = await LogGeneration.open({ ...options, isRotated: false });
-    log.#lost = log.#unread.place;
+    const head = await headOf(options.path);
+    log.#lost = { ...log.#unread.place, ...(head && { head }) };
+    log.#isBeforeFirstRead = true;
     return log;
   }
 
@@ -125,8 +129,9 @@ export class FollowedLog {
         return log.#search.findFormer(place, all);
       });
       if (found !== null) log.#files = [...log.#files, found.file];
-      else if (isNewest) await log.#lose(place, { hasGap: await log.#isGone(place) });
-      else log.#leave(place);
+      else if (!isNewest) log.#leave(place);
+      else if (place.offset === 0 && !place.hasLeft) await log.#findUnread(place);
+      else await log.#lose(place, { hasGap: !place.hasLeft });
     }
     return log;
   }
@@ -172,6 +177,7 @@ export class FollowedLog {
 
   /** The next records, at most `most`, numbered from `first`; null when there are none now. */
   async take(first: number, most: number): Promise<LogCut | null> {
+    if (this.#isBeforeFirstRead) await this.#checkFirstFile();
     const cut = await this.#takeAny({ first, most });
     this.lastLine.settle();
     return cut;
@@ -239,36 +245,46 @@ export class FollowedLog {
       return lostLine;
     }
     const copy = await this.#search.among((files) => this.#search.findRotated(place, files));
-    if (copy === null) await this.#lose({ ...place, hasLeft: true }, { hasGap: false });
-    else this.#files = [...this.#files, copy.file];
+    const hasMore = place.hasMore === true || file.hadUnreadBytes;
+    if (copy !== null) this.#files = [...this.#files, copy.file];
+    else await this.#lose({ ...place, hasLeft: true }, { hasGap: false, hasMore });
     const { path, log } = this.#options;
     log.info('a followed log was truncated', { path, hasCopy: copy !== null });
     return copy === null ? lostLine : null;
   }
 
-  /** For a position whose file was not found. Before the first record, no content identifies that file. */
-  async #isGone({ offset, identity, hasLeft }: GenerationPlace): Promise<boolean> {
-    if (hasLeft) return false;
-    if (offset > 0) return true;
-    if (identity.inode === NO_FILE.inode) return false;
-    return this.#search.among(async ({ live, rotated }) => {
-      const mayBeCopy = rotated.some(({ modifiedMs }) => modifiedMs > identity.modifiedMs);
-      return !mayBeCopy && ![live, ...rotated].some((file) => file?.inode === identity.inode);
-    });
+  /** The first read may come long after `begin`. Only a truncation takes the lines from an open file. */
+  async #checkFirstFile(): Promise<void> {
+    const place = present(this.#lost, 'a log begins before its first file');
+    const live = await logFileAt(this.#options.path);
+    if (live?.inode === place.identity.inode) await this.#findUnread(place);
+    this.#isBeforeFirstRead = false;
   }
 
-  /** Notes that the file of the newest position is gone. @throws SOURCE_LOG_GONE if it is known to have had more */
-  async #lose(place: GenerationPlace, { hasGap }: { readonly hasGap: boolean }): Promise<void> {
+  /** Continues at a position before the first record of its file. @throws SOURCE_LOG_GONE */
+  async #findUnread(place: GenerationPlace): Promise<void> {
+    const found = await this.#search.among((files) => this.#search.findUnread(place, files));
+    const hasMore = found === null && (place.head?.bytes ?? 0) > 0;
+    await this.#lose(found ?? place, { hasGap: found === null, hasMore });
+  }
+
+  /** Notes that the file of the newest position is not open. @throws SOURCE_LOG_GONE if it is known to have had more */
+  async #lose(
+    place: GenerationPlace,
+    { hasGap, hasMore = place.hasMore }: { hasGap: boolean; hasMore?: boolean | undefined },
+  ): Promise<void> {
     this.#lost = place;
-    this.#hasGap = hasGap;
-    if (place.hasMore) await this.#passGap();
+    this.#hasGap = hasGap && !hasMore;
+    if (hasMore) await this.#passGap();
   }
 
   /** @throws SOURCE_LOG_GONE */
   async #passGap(): Promise<void> {
-    const { path, skipsGaps, log } = this.#options;
+    const { path, skipsGaps, warn } = this.#options;
     if (!(await skipsGaps())) throw fault('SOURCE_LOG_GONE', { source: path });
-    log.info('skipping the rest of a followed file that is gone', { path });
+    await warn?.(
+      gapNote(`lines of ${path} may be missing after byte ${this.bytesRead} of the log`),
+    );
   }
 
   /** Counts a file that the position no longer lists. */

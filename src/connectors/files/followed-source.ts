@@ -18,6 +18,7 @@ import type { Source, SourceEnd, SourceOptions, SourceStep } from '../source.ts'
 import { checkFileColumns } from '../text/file-columns.ts';
 import { readBytesFor } from '../text/text-source.ts';
 import { rejectLine } from './broken-lines.ts';
+import { hasHead } from './file-head.ts';
 import { FileWatch } from './file-watch.ts';
 import { FollowedLog, type FollowedLogOptions } from './followed-log.ts';
 import { ContentReplaced } from './growing-file.ts';
@@ -240,7 +241,7 @@ export function isPast(
 }
 
 /**
- * If the log has been rotated since the job was accepted, the start of the file that it `began`
+ * If the log has been rotated or replaced since the job was accepted, the start of the file that it `began`
  * with; otherwise null.
  */
 async function placeBefore(
@@ -248,12 +249,13 @@ async function placeBefore(
   began: SourceSpec['began'],
 ): Promise<FollowedPosition | null> {
   if (began === undefined) return null;
+  const { inode, size, head } = began;
   const live = await logFileAt(path);
-  const isSameFile = live?.inode === began.inode && live.size >= began.size;
-  if (isSameFile) return null;
+  const isSameFile = live?.inode === inode && live.size >= size;
+  if (isSameFile && (head === undefined || (await hasHead(path, head)))) return null;
   // The search considers files modified after this time.
-  const identity = { ...began, size: 0, modifiedMs: afterTime(began) };
-  return { identity, offset: 0, crc: 0 };
+  const identity = { inode, size, modifiedMs: afterTime(began) };
+  return { identity, offset: 0, crc: 0, ...(head && { head }) };
 }
 
 /** The settings by which the files of the log are cut into records. */

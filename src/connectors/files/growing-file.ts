@@ -29,6 +29,8 @@ export class GrowingFile implements SourceInput {
   #end = 0;
   /** The last read did not fill its buffer. */
   #isAtEnd = false;
+  /** The largest size that the content which is being read was seen to have. */
+  #seenSize = 0;
 
   private constructor(name: string, handle: FileHandle) {
     this.name = name;
@@ -68,7 +70,22 @@ export class GrowingFile implements SourceInput {
   async identityOfRead(): Promise<SourceIdentity> {
     const identity = await this.identity();
     await this.#checkContent();
+    this.#seenSize = Math.max(this.#seenSize, identity.size);
     return identity;
+  }
+
+  /** The present size, even if the content was replaced. The next read reports that. */
+  async size(): Promise<number> {
+    const { size } = await this.identityOfRead().catch((error: unknown) => {
+      if (!(error instanceof ContentReplaced)) throw error;
+      return this.identity();
+    });
+    return size;
+  }
+
+  /** The content has been seen to extend beyond the last byte read. */
+  get hadUnreadBytes(): boolean {
+    return this.#seenSize > this.#end;
   }
 
   /** @throws ContentReplaced */
@@ -77,7 +94,8 @@ export class GrowingFile implements SourceInput {
     const got = await this.#readAt(into, offset);
     this.#isAtEnd = got < into.length;
     if (got === 0) return 0;
-    await this.#checkContent();
+    if (this.#isAtEnd) await this.#checkContent();
+    else await this.identityOfRead(); // also notes how much is left
     this.#remember(into.subarray(0, got), offset);
     return got;
   }

@@ -7,7 +7,7 @@
  *   const cut = await file.take(line, 1000);      // null: no complete record yet
  */
 import { crc32, present } from '../../core/index.ts';
-import type { DecimalColumns, SourceSpec } from '../../job/index.ts';
+import type { DecimalColumns, FileHead, SourceSpec } from '../../job/index.ts';
 import type { KernelPool, RecordFormat, TupleRoutes } from '../../kernels/index.ts';
 import { totalsLabel } from '../../records/index.ts';
 import type { SourceIdentity } from '../source-input.ts';
@@ -46,6 +46,8 @@ export interface GenerationPlace extends TextPosition {
   readonly recordStart?: number;
   /** That record has more text by now, which is in no dead letter yet. */
   readonly hasGrown?: true;
+  /** Identifies the first file of a log until a record has been read. Earlier releases did not store it. */
+  readonly head?: FileHead;
   /** The file is known to have further records. */
   readonly hasMore?: true;
   /** It was read to its end after it had left the path of its log, so nothing is lost if it disappears. */
@@ -169,9 +171,14 @@ export class LogGeneration {
   }
 
   async unreadBytes(): Promise<number> {
-    const { size } = await this.#file.identity();
+    const size = await this.#file.size();
     const { offset } = this.#place;
     return Math.max(0, size - (this.#reader?.text.fileOffset(offset) ?? offset));
+  }
+
+  /** The file has been seen to extend beyond what was read of it. */
+  get hadUnreadBytes(): boolean {
+    return this.#file.hadUnreadBytes;
   }
 
   get descriptor(): number {

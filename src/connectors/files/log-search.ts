@@ -7,8 +7,11 @@
  *   app.log.1   is newer                      read from its start
  *   app.log     is the live file              read from its start, and followed
  */
+import { NO_FILE } from '../source-input.ts';
+import { hasHead } from './file-head.ts';
 import { ContentReplaced, RotatedMeanwhile } from './growing-file.ts';
 import {
+  afterTime,
   findLogFiles,
   isAbsent,
   type LogFile,
@@ -108,6 +111,30 @@ export class LogSearch {
     return this.#openAt(place, live, files);
   }
 
+  /**
+   * For a position before the first record of a file: that position with a time after which `behind`
+   * finds the file, wherever it is now. Null if the file is gone.
+   */
+  async findUnread(place: GenerationPlace, files: LogFiles): Promise<GenerationPlace | null> {
+    const { identity, head } = place;
+    const { live, rotated } = files;
+    if (identity.inode === NO_FILE.inode) return place;
+    if (head === undefined || head.bytes === 0) return mayStillExist(place, files) ? place : null;
+    const after = (modifiedMs: number): GenerationPlace => ({
+      ...place,
+      identity: { ...identity, modifiedMs },
+    });
+    const isLive = live !== null && (await hasHead(live.path, head));
+    if (isLive && live.inode === identity.inode) return place;
+    for (const at of rotated.filter((file) => isNotOlder(file, identity.modifiedMs))) {
+      if (await hasHead(at.path, head)) return after(afterTime(at));
+    }
+    if (!(await this.#areStill(files))) throw new RotatedMeanwhile();
+    // The live file is a copy, as from a backup, so all rotated files precede it whatever their times.
+    const times = rotated.map(({ modifiedMs }) => modifiedMs);
+    return isLive ? after(Math.max(identity.modifiedMs, ...times)) : null;
+  }
+
   /** Finds a file that had already been rotated, and so is no longer copied and truncated. */
   async findFormer(place: GenerationPlace, files: LogFiles): Promise<FoundFile | null> {
     const { inode, modifiedMs } = place.identity;
@@ -201,6 +228,14 @@ export class LogSearch {
       throw error instanceof ContentReplaced ? new RotatedMeanwhile() : error;
     }
   }
+}
+
+/** For an unread file without a head to compare: whether it is among `files`, or one of them may be its copy. */
+function mayStillExist({ identity, head }: GenerationPlace, { live, rotated }: LogFiles): boolean {
+  if ([live, ...rotated].some((file) => file?.inode === identity.inode)) return true;
+  if (rotated.some(({ modifiedMs }) => modifiedMs > identity.modifiedMs)) return true;
+  // Any file would pass for the copy of one that is known to have been empty.
+  return head === undefined && live !== null && live.size >= identity.size;
 }
 
 /** A tool that gives a copy the time of its original may round that down, to milliseconds or to seconds. */

@@ -1,9 +1,9 @@
 /**
  * The files and folders that the writers of tables keep beside the data. Spark skips every name that starts with an
- * underscore, but such a name may also be a user's data, so only the known ones are skipped here. Plain Python has the
- * same list (`operators/rainstorm/hosts/tables.py`).
+ * underscore, but such a name may also be a user's data, so only the known ones are skipped here. In a table, any
+ * other is refused. Plain Python has the same rules (`operators/rainstorm/hosts/tables.py`).
  */
-import { unlistedWarning, warningLine } from '../../core/index.ts';
+import { fault } from '../../core/index.ts';
 
 const BOOKKEEPING = new RegExp(
   `^(?:${[
@@ -40,16 +40,31 @@ export function wholeFolderOf(source: string): string | null {
   return /[*?[]/.test(folder) ? null : folder.replace(/(?<=[^/])$/, '/');
 }
 
-/** Points out a selected file of a Parquet or partitioned table that other readers skip; null if there is none. */
-export function noteOnUnderscores(source: string, files: readonly string[]): string | null {
-  const depth = source.replace(/\/?$/, '/').split(/[*?[]/, 1)[0].split('/').length - 1;
-  const paths = files.map((file) => file.split('/').slice(depth).join('/'));
-  const odd = paths.filter((path) => /(?:^|\/)_[^=/]*(?:\/|$)/.test(path));
+interface Listing {
+  readonly source: string;
+  /** The folder that the source names, or the one before its first wildcard. */
+  readonly root: string;
+  readonly files: readonly string[];
+  /** Those that the job has accepted before. */
+  readonly known?: readonly string[] | undefined;
+}
+
+/**
+ * Refuses a file of a Parquet or partitioned table that other readers skip, unless the source selects only such files.
+ * @param logged the folders in which a commit log says what is data
+ * @throws SOURCE_TABLE_UNDERSCORE
+ */
+export function refuseUnderscores(
+  { source, root, files, known = [] }: Listing,
+  logged: readonly string[],
+): void {
+  const inRoot = (file: string): string => file.slice(root.length);
+  const hasUnderscore = (path: string): boolean => /(?:^|\/)_[^=/]*(?:\/|$)/.test(path);
+  const isLogged = (file: string): boolean => logged.some((folder) => file.startsWith(folder));
+  const file = files.find((each) => hasUnderscore(inRoot(each)) && !isLogged(each));
+  if (file === undefined) return;
+  const paths = [...known, ...files].map(inRoot);
   const isTable = paths.some((path) => /=.*\/|\.parquet$/.test(path));
-  if (odd.length === 0 || odd.length === paths.length || !isTable) return null;
-  return warningLine(
-    unlistedWarning(
-      `${source} includes ${odd[0]}, although Spark and pyarrow skip names that start with an underscore; if it is not data, move it or use a pattern that leaves it out`,
-    ),
-  );
+  if (isTable && !paths.every(hasUnderscore))
+    throw fault('SOURCE_TABLE_UNDERSCORE', { source, file: inRoot(file) });
 }

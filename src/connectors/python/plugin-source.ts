@@ -1,7 +1,7 @@
 /** The source of a plug-in, as a connector of the engine. */
 import * as z from 'zod';
 import { present } from '../../core/index.ts';
-import type { PluginSpec, SourceSpec, Traits } from '../../job/index.ts';
+import { gapNote, type PluginSpec, type SourceSpec, type Traits } from '../../job/index.ts';
 import type { MirrorFacts } from '../capabilities/tables.ts';
 import type { SourceConnector } from '../connector.ts';
 import { failed } from '../external/errors.ts';
@@ -65,6 +65,7 @@ export function pluginSource(described: PluginSpec, traits: Traits): PluginSourc
       const { process, request } = await startPlugin(plugin, context, {
         epoch: task.epoch ?? 0,
         warn: (message) => task.warn?.({ topic: message, message }),
+        reportGap: (message) => task.warn?.(gapNote(message)),
       });
       const plainRows = plainRowRules(context.options, downstreamOf(task.plan, task.index));
       return PythonSource.open(process, task, {

@@ -8,7 +8,11 @@ import { type FunctionProcess, ProcessEnded } from '../../operator/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed, fenced, invalid, temporary, unavailable } from '../external/errors.ts';
 
-const answer = z.object({ kind: z.string(), warnings: z.array(z.string()) });
+const answer = z.object({
+  kind: z.string(),
+  warnings: z.array(z.string()),
+  gaps: z.array(z.string()).default([]),
+});
 
 const raised = z.object({
   class: z.enum(['unavailable', 'temporary', 'invalid', 'fenced', 'failed', 'bug']),
@@ -27,6 +31,8 @@ export interface ProcessOptions {
   readonly common?: object;
   readonly epoch?: number;
   warn(message: Warning): Promise<void> | void;
+  /** Receives what a running source has skipped. */
+  reportGap?(message: string): Promise<void> | void;
 }
 
 export class PythonProcess {
@@ -53,9 +59,10 @@ export class PythonProcess {
       if (error.hadLoaded) throw temporary(this, error.message, { cause: error });
       throw failed(this, error.message, error);
     });
-    const { kind, warnings } = answer.parse(frame.head);
+    const { kind, warnings, gaps } = answer.parse(frame.head);
     for (const message of warnings)
       await this.#options.warn(warning('CONNECTOR_WARNS', { url: this.url, message }));
+    for (const gap of gaps) await this.#options.reportGap?.(`${this.url}: ${gap}`);
     if (kind === 'raised') throw this.#faultOf(raised.parse(frame.head));
     return frame;
   }

@@ -91,7 +91,8 @@ export function keyMatcher(selection: Several): (key: string) => boolean {
   return (key) => key.startsWith(root) && !key.endsWith('/') && matches(key.slice(root.length));
 }
 
-interface Selected extends Pick<TableSearch, 'note' | 'ignoresOrder' | 'onDeleted' | 'skipsGaps'> {
+interface Selected
+  extends Pick<TableSearch, 'note' | 'ignoresOrder' | 'onDeleted' | 'skipsGaps' | 'onGap'> {
   readonly url: string;
   readonly selection: Selection;
   readonly keys: readonly string[];

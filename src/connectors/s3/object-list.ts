@@ -5,6 +5,7 @@
 import { fault, present } from '../../core/index.ts';
 import { lengthOf } from '../../hydfs/index.ts';
 import {
+  gapNote,
   inputsFileName,
   type PartitionColumn,
   parseDuration,
@@ -55,7 +56,8 @@ export class ObjectList {
   /** The objects that the bucket had at this wall time are in the list. */
   completeAt: number | null = null;
   #listedAt = Number.NEGATIVE_INFINITY;
-  #skipsGaps = false;
+  /** The overwritten objects that this attempt has reported as gaps. */
+  readonly #skipped = new Set<string>();
 
   private constructor(context: SourceContext, task: SourceOptions) {
     this.#context = context;
@@ -142,6 +144,7 @@ export class ObjectList {
       known: isFirst ? undefined : this.files.map((file) => this.#keyOf(file)),
       isFollowed: spec.follow,
       skipsGaps: isFirst && (await readGapChoice(this.#task.fs, this.#task.plan)) === 'skip',
+      onGap: (gap: string) => this.#task.warn?.(gapNote(gap)),
       onDeleted: (key: string, deleted: string) => marks.set(key, { deleted }),
     };
     const files = [];
@@ -165,7 +168,10 @@ export class ObjectList {
 
   /** @throws SOURCE_OVERWRITTEN unless the job skips gaps */
   async #passOverwritten(source: string): Promise<void> {
-    this.#skipsGaps ||= (await readGapChoice(this.#task.fs, this.#task.plan)) === 'skip';
-    if (!this.#skipsGaps) throw fault('SOURCE_OVERWRITTEN', { source, how: 'was overwritten' });
+    if (this.#skipped.has(source)) return;
+    if ((await readGapChoice(this.#task.fs, this.#task.plan)) !== 'skip')
+      throw fault('SOURCE_OVERWRITTEN', { source, how: 'was overwritten' });
+    await this.#task.warn?.(gapNote(`${source} was overwritten, and is not read again`));
+    this.#skipped.add(source);
   }
 }

@@ -6,7 +6,6 @@ import type { SourceFiles } from '../capabilities/files.ts';
 import { withLoggedTypes } from '../commit-logs/logged-columns.ts';
 import type { Connector, SourceConnector } from '../connector.ts';
 import { failed } from '../external/errors.ts';
-import { noteOnUnderscores } from '../paths/bookkeeping.ts';
 import { noteOnOmittedColumn, partitionColumns } from '../paths/partitions.ts';
 import { MergedSet } from '../sets/merged-set.ts';
 import { FileRangeReader } from '../text/file-ranges.ts';
@@ -62,7 +61,7 @@ const objectFiles: SourceFiles<S3SourceOptions, CheckedSource> = {
 const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
   options: sourceOptions,
   isDivisible: true,
-  editableOptions: ['poll', 'keyId', 'secret', 'token'],
+  editableOptions: ['poll', 'keyId', 'secret', 'token', 'readOutput'],
   files: objectFiles,
   backlog: {
     hasPresentEnd: true,
@@ -99,8 +98,8 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
     const listed = filled.find(({ key }) => key === first);
     const sample = first === undefined ? null : (listed ?? (await tables.objectOf(first)));
     const files = [...new Set([...keys, ...committed])].map((key) => bucket.urlOf(key));
-    for (const note of [noteOnUnderscores(url, files), noteOnOmittedColumn(url, files)])
-      if (note !== null) context.note(note);
+    const omitted = noteOnOmittedColumn(url, files);
+    if (omitted !== null) context.note(omitted);
     const logged = await tables.columns(selection);
     const partitions = withLoggedTypes(partitionColumns(url, files), logged);
     const deletions = withDeleted.length > 0 && { hasDeletedRows: true as const };

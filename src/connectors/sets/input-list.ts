@@ -13,18 +13,20 @@ import { isFault } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   type FileLocation,
+  gapNote,
   inputsFileName,
   isPipe,
   type JobPlan,
   type JobSpec,
+  jobWarningLine,
   type SourceSpec,
+  warningsFileName,
 } from '../../job/index.ts';
 import { sourceFormat } from '../../kernels/index.ts';
 import { findLogFiles, logFileAt } from '../files/log-folder.ts';
 import { readSmallFile } from '../local-input.ts';
 import { fileLocation, isFollowedLog, sourceLocation } from '../locations.ts';
 import { openInput } from '../open-input.ts';
-import { noteOnUnderscores } from '../paths/bookkeeping.ts';
 import { noteOnOmittedColumn, partitionValues } from '../paths/partitions.ts';
 import type { SourceInput } from '../source-input.ts';
 import { identify, identifyByEnds } from '../text/text-identity.ts';
@@ -162,7 +164,11 @@ export async function resolveInputLists(
       (!isStored || 'identity' in (await readInputList({ id }, index, fs))[0]);
     sources.push({ ...source, pattern: !isAlone, ...(hasCommitLog && { hasCommitLog }) });
     if (isAlone || isStored) continue;
-    const options = { note: (text: string) => notes.push(text), readsNewFiles: seen !== null };
+    const options = {
+      note: (text: string) => notes.push(text),
+      onGap: async (gap: string) => void notes.push(await storeGap(fs, id, gap)),
+      readsNewFiles: seen !== null,
+    };
     const current = listed && (await currentFiles(spec, source, listed, fs, options));
     const committed = current?.map(({ name }) => name) ?? null;
     if (committed !== null) notes.push(...notesOnListing(source, committed));
@@ -194,8 +200,16 @@ function notesOnListing({ file }: SourceSpec, committed: readonly string[]): str
   const notes: string[] = [];
   if (committed.length === 0)
     notes.push(`${file} has no committed files yet; the job waits for them`);
-  const warnings = [noteOnUnderscores(file, committed), noteOnOmittedColumn(file, committed)];
-  return [...notes, ...warnings.filter((note) => note !== null)];
+  const omitted = noteOnOmittedColumn(file, committed);
+  return omitted === null ? notes : [...notes, omitted];
+}
+
+/** Stores a gap that the submission has found, for `status`. Returns its line. */
+async function storeGap(fs: FileSystem, job: string, gap: string): Promise<string> {
+  const [name, note] = [warningsFileName(job), gapNote(gap)];
+  if ((await lengthOf(fs, name)) === null) await fs.create(name);
+  await fs.append(name, jsonLines([note]));
+  return jobWarningLine(note);
 }
 
 /** A Parquet file cannot grow, so a folder of them is followed as a table is, and not as logs. */

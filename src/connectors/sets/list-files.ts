@@ -164,7 +164,8 @@ export async function tableFiles(
     known,
     onDeleted,
     ...rest
-  }: Partial<EarlierListings> & Pick<TableSearch, 'note' | 'onDeleted' | 'readsNewFiles'> = {},
+  }: Partial<EarlierListings> &
+    Pick<TableSearch, 'note' | 'onDeleted' | 'onGap' | 'readsNewFiles'> = {},
 ): Promise<readonly string[]> {
   if (uploadOf(job, file) !== undefined) return files; // the client has chosen them
   const { pathOf, ...search } = await searchIn(job, file, fs);
@@ -196,7 +197,7 @@ export async function currentFiles(
   source: Omit<Source, 'pattern'>,
   files: readonly string[],
   fs: Files,
-  options: Pick<TableSearch, 'note' | 'readsNewFiles'> = {},
+  options: Pick<TableSearch, 'note' | 'onGap' | 'readsNewFiles'> = {},
 ): Promise<readonly CurrentFile[]> {
   const marks = new Map<string, { readonly deleted: string }>();
   const onDeleted = (name: string, deleted: string): void => void marks.set(name, { deleted });

@@ -10,7 +10,7 @@
  *   U3  A listed file whose size changes all the same fails the job, unless that skips gaps.
  */
 import { fault } from '../../core/index.ts';
-import { readGapChoice, storedName } from '../../job/index.ts';
+import { gapNote, readGapChoice, storedName } from '../../job/index.ts';
 import { APPEND_BYTES_MAX } from '../../wire/index.ts';
 import { TableLogs } from '../commit-logs/table-formats.ts';
 import { fileLocation } from '../locations.ts';
@@ -44,6 +44,8 @@ export class NewFiles {
   readonly #logs: TableLogs;
   /** New files as they were at the last look. */
   #fresh = new Map<string, FreshFile>();
+  /** The changed files that this attempt has reported as gaps. */
+  readonly #skipped = new Set<string>();
   #sizesDueAt = 0;
 
   constructor(options: SourceOptions) {
@@ -93,9 +95,12 @@ export class NewFiles {
     for (const { name, identity } of files) {
       const length = lengths.get(storedName(name)) ?? 0; // 0 if it is removed or damaged
       if (length === 0 || length === identity.size) continue;
-      if ((await readGapChoice(fs, plan)) === 'skip') return;
+      if (this.#skipped.has(name)) continue;
       const how = `went from ${identity.size} to ${length} bytes`;
-      throw fault('SOURCE_OVERWRITTEN', { source: name, how });
+      if ((await readGapChoice(fs, plan)) !== 'skip')
+        throw fault('SOURCE_OVERWRITTEN', { source: name, how });
+      await this.#options.warn?.(gapNote(`${name} has changed, and is not read again`));
+      this.#skipped.add(name);
     }
   }
 }

@@ -5,7 +5,8 @@
  * When the source is followed, files of HyDFS or of a table are added that appear later (`new-files.ts`).
  * Local logs are followed by `log-set.ts`.
  */
-import { isFault, type Timer, unlistedWarning } from '../../core/index.ts';
+import { fault, isFault, type Timer } from '../../core/index.ts';
+import { gapNote, readGapChoice } from '../../job/index.ts';
 import { fileLocation } from '../locations.ts';
 import type { Source, SourceEnd, SourceOptions, SourceStep } from '../source.ts';
 import type { SourceInput } from '../source-input.ts';
@@ -196,10 +197,9 @@ async function reopenFile(options: SourceOptions, file: OpenedFile): Promise<Cur
     if (!isRemoved || !(position.isRead ?? hasOffsetAtSize(options, position))) throw error;
     if (position.isRead === undefined) {
       const { name } = file.files[file.number];
-      const message = unlistedWarning(
-        `${name} was removed; judging by its size, an earlier release had read all of it, so the job continues with the next file`,
-      );
-      await options.warn?.({ topic: `removal of ${name}`, message });
+      if ((await readGapChoice(options.fs, options.plan)) !== 'skip')
+        throw fault('SOURCE_REMOVED', { source: name }, error);
+      await options.warn?.(gapNote(`${name} was removed, and may have had further records`));
     }
     return {
       position,
@@ -215,7 +215,8 @@ async function reopenFile(options: SourceOptions, file: OpenedFile): Promise<Cur
 
 /**
  * All that a position without `isRead` can show. Its offset counts the text after the header, so this is false even at
- * the end of a file that is compressed or recoded, or that has a title or quoted column names.
+ * the end of a file that is compressed or recoded, or that has a title or quoted column names. It is no proof either,
+ * because a compressed file's offset may pass that size halfway.
  */
 function hasOffsetAtSize({ plan, index }: SourceOptions, position: TextPosition): boolean {
   const { follow, skip, header, delimiter } = plan.spec.sources[index];

@@ -11,6 +11,7 @@ import {
   asParquet,
   boundSource,
   type ConnectorHost,
+  headOf,
   isExternal,
   isFollowedLog,
   locate,
@@ -154,7 +155,7 @@ async function firstLogFile(
   const file = await logFileAt(location.path);
   if (file === null) return {};
   const { inode, size, modifiedMs } = file;
-  return { began: { inode, size, modifiedMs } };
+  return { began: { inode, size, modifiedMs, head: await headOf(location.path) } };
 }
 
 /**

@@ -12,6 +12,7 @@ import {
   changedFile,
   connectorPosition,
   consumedBytes,
+  headOf,
   isCatchingUp,
   isFollowedLog,
   logFileAt,
@@ -119,8 +120,8 @@ export async function withFirstFiles(
       }));
       await storeLogs(fs, { id, index }, lines);
     } else if (logs[0].first !== undefined) {
-      const { path: _, ...began } = logs[0].first;
-      sources[index] = { ...source, began };
+      const { path, ...first } = logs[0].first;
+      sources[index] = { ...source, began: { ...first, head: await headOf(path) } };
     }
   }
   return { ...spec, sources };

@@ -55,6 +55,7 @@ import {
   statesFileName,
   WRITTEN,
   walFileName,
+  warningsFileName,
   writersOf,
 } from '../../job/index.ts';
 import { AFTER_RUN } from '../../operator/index.ts';
@@ -98,7 +99,12 @@ export class JobDisk {
       const queues = [deadLettersFileName(job), earlierLettersFileName(job)];
       const hasLetters = all.some(({ name, length }) => queues.includes(name) && length > 0);
       const size = { job, name: record?.name ?? null, bytes: bytesOf(all), spare: bytesOf(spare) };
-      sizes.push({ ...size, ...(hasLetters && { hasLetters }) });
+      const hasWarnings = all.some(({ name }) => name === warningsFileName(job));
+      sizes.push({
+        ...size,
+        ...(hasLetters && { hasLetters }),
+        ...(hasWarnings && { hasWarnings }),
+      });
     }
     return sizes.sort((a, b) => (a.job < b.job ? -1 : 1));
   }
@@ -241,6 +247,7 @@ function neededFiles(plan: JobPlan): ReadonlySet<string> {
     seenFileName(id),
     leftFileName(id),
     jobLogName(id),
+    warningsFileName(id),
   ];
   if (readsNewFiles(spec)) names.push(...filesOfSources(plan));
   for (const task of keepsState(spec) ? plan.tasks : [])

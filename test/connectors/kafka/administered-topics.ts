@@ -265,7 +265,7 @@ export class AdministeredTopics {
       const listed = await this.#start(name, ['dlq', 'show', name, '--json', ...earlier]).ended;
       const letters = (JSON.parse(listed.output) as { value: string }[]).map((l) => idOf(l.value));
       const gaps = Array.from(this.#printed[name], (text = '') =>
-        text.split('\n').filter((line) => /^the job has skipped a gap .* deleted/.test(line)),
+        text.split('\n').filter((line) => /^gap: the job has skipped a gap .* deleted/.test(line)),
       );
       lines.push(account(this.#sent, { name, rows: await this.#rows(name), letters, gaps }));
     }

@@ -155,7 +155,7 @@ kafkaTest(
     await client.create('load', 1);
     await produceIds(client, 'load', 8);
     t.regex((await place.run(job)).stderr, /the topic load was deleted after the last run/);
-    t.regex(await place.done(t, jobWith({ onGap: 'skip' })), /^the job has skipped a gap/m);
+    t.regex(await place.done(t, jobWith({ onGap: 'skip' })), /^gap: the job has skipped a gap/m);
 
     const ids = await sqlite(place.path('shop.db'), 'SELECT id FROM loaded ORDER BY id');
     t.deepEqual(ids.map(Number), [1, 2, 3, 4, 5, 6, 7, 8]);

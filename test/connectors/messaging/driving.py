@@ -26,6 +26,7 @@ class Driving(unittest.TestCase):
         self.loop = asyncio.new_event_loop()
         self.addCleanup(self.loop.close)
         self.warnings: list[str] = []
+        self.gaps: list[str] = []
 
     def call(self, returned: Any) -> Any:
         return self.loop.run_until_complete(returned) if inspect.isawaitable(returned) else returned
@@ -34,7 +35,9 @@ class Driving(unittest.TestCase):
         """The context of a job that has been submitted."""
         values = {name: option.default for name, option in kind.options.items()}
         name = self.id().rpartition('.')[2][-40:]
-        context = Context(url, {**values, **options}, id=name, follow=follow, warn=self.warnings.append)
+        context = Context(
+            url, {**values, **options}, id=name, follow=follow, warn=self.warnings.append, report_gap=self.gaps.append
+        )
         endpoint = kind(context)
         endpoint.guarantee()
         try:

@@ -56,11 +56,11 @@ class Sources(Driving):
                     with self.assertRaisesRegex(ConnectorError, 'no longer has .*onGap=skip'):
                         attempt.take()
                     attempt.close()
-                self.warnings.clear()
+                self.gaps.clear()
                 reading = self.reading(MqttSource, skipping(self.context), first.position)
                 reading.take()
                 server.add(self.topic, numbered([1]))
-                self.assertEqual((ids(reading.take(1)), len(self.warnings)), ([1], 1))
+                self.assertEqual((ids(reading.take(1)), len(self.gaps)), ([1], 1))
 
     def test_a_retained_message_is_not_read_again(self) -> None:
         for protocol in PROTOCOLS:

@@ -92,7 +92,7 @@ class Sources(Driving):
         for follow, removed in ((True, 4), (True, 6), (False, 4), (False, 6)):
             with self.subTest(follow=follow, removed=removed):
                 self.new_stream()
-                self.warnings.clear()
+                self.gaps.clear()
                 server.add(self.subject, numbered([1, 2]))
                 first = self.reading(NatsSource, self.context())
                 first.take()
@@ -102,7 +102,7 @@ class Sources(Driving):
                 with self.assertRaisesRegex(ConnectorError, f'messages 3 to {removed} .*onGap=skip'):
                     self.reading(NatsSource, context, first.position).take()
                 rest = self.reading(NatsSource, skipping(context), first.position).take()
-                self.assertEqual((ids(rest), len(self.warnings)), (list(range(removed + 1, 7)), 1))
+                self.assertEqual((ids(rest), len(self.gaps)), (list(range(removed + 1, 7)), 1))
 
     def test_a_job_that_began_with_an_empty_stream_notices_removed_messages(self) -> None:
         context = self.context(follow=True)

@@ -22,12 +22,7 @@ export const receivingWarnings: Readonly<Record<string, string>> = {
  * Each entry describes one call of `unlistedWarning`. It goes when that case gets the right result, a dead letter
  * or a refusal.
  */
-export const unlistedWarnings: Readonly<Record<string, readonly string[]>> = {
-  'src/connectors/paths/bookkeeping.ts': [
-    'a file that other readers skip as bookkeeping is read as data',
-  ],
-  'src/connectors/sets/set-source.ts': ['a removed file counts as read, judging only by its size'],
-};
+export const unlistedWarnings: Readonly<Record<string, readonly string[]>> = {};
 
 export interface WarningRules {
   /** The codes of the rows that src must use. */

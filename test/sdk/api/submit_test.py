@@ -1,6 +1,7 @@
 """`rainstorm.submit` with the real engine, which is `rainstorm` on the PATH. CLUSTER is the address of a node."""
 
 import io
+import json
 import os
 import signal
 import tempfile
@@ -91,6 +92,15 @@ class Submit(unittest.TestCase):
         resumed = rainstorm.submit('fares.py', 'trips.jsonl', follow=True)
         self.assertEqual((resumed.id, resumed.stop().state), (job.id, 'stopped'))
         self.assertEqual([one.fare for one in resumed.results()], [2, 8])
+
+    def test_a_skipped_gap_is_a_warning(self):
+        Path('table/_spark_metadata').mkdir(parents=True)
+        Path('table/a.json').write_text('{"fare": 1}\n')
+        entries = [json.dumps({'path': Path('table', name).absolute().as_uri()}) for name in ('a.json', 'gone.json')]
+        Path('table/_spark_metadata/0').write_text('\n'.join(['v1', *entries]))
+        job = rainstorm.submit('fares.py', 'table', on_gap='skip')
+        with self.assertWarnsRegex(UserWarning, 'gap: table is read although .*gone.json is missing'):
+            self.assertEqual([one.fare for one in job.results()], [2])
 
     def test_a_cluster_runs_the_code_after_run_once(self):
         """Its node is on this machine, so that code can leave a trace here."""

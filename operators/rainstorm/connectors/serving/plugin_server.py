@@ -116,6 +116,7 @@ class PluginServer:
             base_dir=given['baseDir'],
             is_on_cluster=given['isOnCluster'],
             warn=session.warn,
+            report_gap=session.report_gap,
         )
         endpoint = session.endpoint = side(context)
         if not isinstance(endpoint, kind):

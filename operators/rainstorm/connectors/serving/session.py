@@ -38,16 +38,21 @@ class Session:
         self.secrets: Sequence[str] = ()
         self._warned: set[str] = set()
         self._warnings: list[str] = []
+        self._gaps: list[str] = []
 
     def warn(self, message: str) -> None:
         if message not in self._warned:
             self._warned.add(message)
             self._warnings.append(self.masked(message))
 
+    def report_gap(self, message: str) -> None:
+        self._gaps.append(self.masked(message))
+
     def answer(self, kind: str, data: bytes = b'', **members: Any) -> None:
-        """The warnings so far go with it."""
+        """The warnings and gaps so far go with it."""
         warnings = [self._warnings.pop(0) for _ in range(len(self._warnings))]
-        self.connection.write(kind, data, **members, warnings=warnings)
+        gaps = [self._gaps.pop(0) for _ in range(len(self._gaps))]
+        self.connection.write(kind, data, **members, warnings=warnings, gaps=gaps)
 
     def failure(self, error: BaseException) -> Head:
         """The members of the frame `raised`."""

@@ -4,6 +4,7 @@
  * No broker says where a deleted topic ended, and a message may have followed the last fetch. So a deletion is always a
  * gap. Where topics come and go by design, `onDelete` skips those gaps and no others.
  */
+import { gapNote } from '../../../job/index.ts';
 import type { ConnectorContext } from '../../connector.ts';
 import { failed, temporary } from '../../external/errors.ts';
 import type { SourceOptions } from '../../source.ts';
@@ -57,8 +58,7 @@ export class Gaps {
   async #report(gap: string): Promise<void> {
     const { url, log } = this.#context;
     log.warn('skipped a gap in a Kafka topic', { url, gap });
-    const message = `the job has skipped a gap in ${url}: ${gap}`;
-    await this.#warn?.({ topic: message, message, isNote: true });
+    await this.#warn?.(gapNote(`the job has skipped a gap in ${url}: ${gap}`));
   }
 }
 

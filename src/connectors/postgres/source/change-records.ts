@@ -245,6 +245,7 @@ export class ChangeRecords {
         topic: 'large values',
         message: `${this.#context.url}: ${problem}`,
         isNote: true,
+        isGap: true,
       });
       return { line };
     }

@@ -129,7 +129,7 @@ export class SourceTable {
     if (queryHoldsRows && CERTAIN_TOPICS.includes(topic))
       throw failed(context, `${message}, so a query would keep outdated rows; ${START_OVER}`);
     if (context.options.onGap === 'skip')
-      return this.warn({ topic, message: `${context.url}: ${message}`, isNote: true });
+      return this.warn({ topic, message: `${context.url}: ${message}`, isNote: true, isGap: true });
     const remedy = `to continue without those changes, add onGap=skip to the URL, or else ${START_OVER}`;
     throw failed(context, `${message}; ${remedy}`);
   }
