@@ -16,6 +16,7 @@ import {
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
+import { headOf } from '../../src/connectors/files/file-head.ts';
 import { FollowedLog, type LogPlace } from '../../src/connectors/files/followed-log.ts';
 import { FollowedSource } from '../../src/connectors/files/followed-source.ts';
 import {
@@ -250,6 +251,7 @@ test('a log that was rotated before anything was read of it is read from its old
   const path = join(tmpDir(t), 'app.log');
   writeFileSync(path, 'one\n');
   const { ino: inode, size, mtimeMs: modifiedMs } = statSync(path);
+  const head = await headOf(path);
   renameSync(path, `${path}.1`);
   writeFileSync(path, 'two\n');
   const spec = parseJobFile(JOB, 'job.yaml', '/');
@@ -272,6 +274,11 @@ test('a log that was rotated before anything was read of it is read from its old
   };
   t.deepEqual(await read({ inode, size, modifiedMs }), ['one', 'two']);
   t.deepEqual(await read(undefined), ['two'], 'a job of an earlier version');
+  const began = { inode, size, modifiedMs, head };
+  t.deepEqual(await read(began), ['one', 'two']);
+  rmSync(`${path}.1`);
+  writeFileSync(path, 'one\nthree\n');
+  t.deepEqual(await read(began), ['one', 'three'], 'a copy that has grown');
 });
 
 test('the next file of a log tells its encoding and its delimiter once', async (t) => {
