@@ -120,7 +120,7 @@ test.serial('windows survive a restart, an edit, rescaling and other plans', asy
   await append();
   await check();
   await node.ask('savepoint visits visits.savepoint --stop');
-  t.regex(await node.ask('verify visits', 1), /its logs show no violation/);
+  t.regex(await node.ask('verify visits'), /PROVED: .* up to the savepoint/);
 
   const restore = async (job: string, savepoint: string): Promise<void> => {
     await append();

@@ -92,7 +92,7 @@ test('scanning tasks give exact totals through kills, an edit, a retry, rescalin
   await orders.append();
   await orders.reach();
   await orders.ask('savepoint totals totals.savepoint --stop');
-  t.regex(await orders.ask('verify totals', 1), /its logs show no violation/);
+  t.regex(await orders.ask('verify totals'), /PROVED: .* up to the savepoint/);
 
   await orders.append();
   await orders.ask('run totals.yaml --detach --from totals.savepoint');

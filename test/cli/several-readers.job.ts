@@ -151,7 +151,7 @@ test.serial(
     orders.ids.push(...BAD);
     await orders.check();
     await orders.ask('savepoint orders orders.savepoint --stop');
-    t.regex(await orders.ask('verify orders', 1), /its logs show no violation/);
+    t.regex(await orders.ask('verify orders'), /PROVED: .* up to the savepoint/);
 
     await orders.append();
     await orders.ask('run orders.yaml --detach --from orders.savepoint');

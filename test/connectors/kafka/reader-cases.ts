@@ -143,7 +143,7 @@ kafkaTest(
 
     await orders.send();
     await orders.ask('savepoint orders several.savepoint --stop');
-    t.regex(await orders.ask('verify orders', 1), /its logs show no violation/);
+    t.regex(await orders.ask('verify orders'), /PROVED: .* up to the savepoint/);
     await orders.restore(SEVERAL_READERS, 'several.savepoint');
     await orders.ask('savepoint orders again.savepoint --stop');
     await orders.restore(ONE_READER, 'again.savepoint');

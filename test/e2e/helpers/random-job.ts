@@ -237,10 +237,11 @@ class RandomJob {
   }
 
   async #dueCode(): Promise<number> {
-    return (await this.#letters()).some(({ retried }) => !retried) ? 4 : 0;
+    const saved = this.#from.length === 0 ? [] : await this.#letters('--earlier');
+    return [...saved, ...(await this.#letters())].some(({ retried }) => !retried) ? 4 : 0;
   }
 
-  #letters(): Promise<Letter[]> {
-    return this.#place.list('dlq', 'show', 'job');
+  #letters(...options: string[]): Promise<Letter[]> {
+    return this.#place.list('dlq', 'show', 'job', ...options);
   }
 }
