@@ -32,7 +32,7 @@ const planted = (from: string, to: string, file = 'worker/state/input-log.ts'): 
 
 export const OWN_STATE_VARIANTS: Variants = {
   'small batches': smallBatches,
-  'replays uncommitted input': planted('if (!valid.has(index)) continue;', ''),
+  'replays uncommitted input': planted('(services.fs, name, valid)', '(services.fs, name)'),
   'omits records that raised': planted('([, id]) => retried.has(id)', '() => true'),
   'keeps taking snapshots': planted(
     'outputs.states?.suspend()',
