@@ -104,3 +104,17 @@ sink: { file: '${file}', format: csv, again: append, spreadsheet: false }
   t.regex(late.stderr, /cannot append to out\.csv: a result has the field 'z'/);
   t.is((await command(cwd, ['fs', 'cat', 'out.csv'], { env })).stdout, expected);
 });
+
+test('a cluster refuses columns between semicolons unless the format is declared', async (t) => {
+  const cwd = tmpDir(t);
+  const env = { RAINSTORM_CLUSTER: (await openNode(t, cwd)).address };
+  writeFileSync(join(cwd, 'in.txt'), 'a;1\na;2\n');
+  const run = (source: string) => {
+    const job = `sources: [{ ${source} }]\n${stages}\nsink: { file: 'hydfs:counts' }\n`;
+    writeFileSync(join(cwd, 'job.yaml'), job);
+    return command(cwd, ['run', 'job.yaml', '--quiet'], { env });
+  };
+  t.regex((await run('file: in.txt')).stderr, /separated by ';', not by commas/);
+  t.like(await run('file: in.txt, format: csv'), { code: 0 });
+  t.is((await command(cwd, ['fs', 'cat', 'counts'], { env })).stdout, 'a: 1\na: 2\n');
+});
