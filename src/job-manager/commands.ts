@@ -19,7 +19,7 @@ import type {
   UpdateRequest,
 } from '../api/index.ts';
 import { tagConnectors } from '../connectors/index.ts';
-import { assert, combinedFault, isFault, randomId } from '../core/index.ts';
+import { assert, combinedFault, isFault, present, randomId } from '../core/index.ts';
 import { checkControlLog, storeLetterLimit, warningsOfFreshness } from '../job/index.ts';
 import { discarded, isResting } from '../leader/index.ts';
 import { confirmLeadership, removeUnused, unlessRefused } from './accept/unless-refused.ts';
@@ -30,6 +30,7 @@ import { isAnswered, type Plan, type Refusal, refuse, type Supersede } from './d
 import { describeDecision } from './execute/describe.ts';
 import { execute } from './execute/execute.ts';
 import type { ExecuteOptions } from './execute/options.ts';
+import { asRestore, endUnordered, REORDERED } from './execute/reorder-job.ts';
 import { cancelJob } from './execute/start-job.ts';
 import { firstFacts, withStoredStageName } from './inspect/earlier-job.ts';
 import { explainJob } from './inspect/explain-job.ts';
@@ -39,6 +40,7 @@ import { checkSpec } from './resolve/check-spec.ts';
 import { followMove, type MovedJobOptions } from './resume/moved-job.ts';
 import { destinationTaken, KnownJobs } from './runs/known-jobs.ts';
 import { isOutdated } from './runs/script-versions.ts';
+import { withUploadedSavepoint } from './savepoints/restore.ts';
 import { storeFreshness } from './stored/job-freshness.ts';
 import { forgetUnreadable } from './stored/unreadable-jobs.ts';
 import { located } from './streams/file-positions.ts';
@@ -68,7 +70,7 @@ export class Commands {
   }
 
   async #submit({ retry, ...request }: SubmitRequest): Promise<Submitted> {
-    const { fs, random } = this.#options;
+    const { random } = this.#options;
     const { id = randomId(random), restart } = request;
     const { freshnessMs, undeclaredFormats: own, ...tagged } = tagConnectors(request.spec);
     const undeclaredFormats = own ?? request.client?.undeclaredFormats;
@@ -80,12 +82,27 @@ export class Commands {
     if (!jobs.has(id)) {
       if (retry !== undefined) return this.#retry({ ...request, id }, retry);
       await this.#catchUp(spec);
-      submitted = await this.carryOut(command);
+      submitted = (await this.#restoreReordered(command)) ?? (await this.carryOut(command));
     }
-    if (submitted.kind !== 'new' || request.savepoint === undefined) return submitted;
-    return (await isOutdated(fs, submitted.job))
-      ? this.#rebuildRestored(submitted, command)
-      : submitted;
+    return request.savepoint === undefined ? submitted : this.#afterRestore(submitted, command);
+  }
+
+  async #afterRestore(submitted: Submitted, command: Command): Promise<Submitted> {
+    const mustRebuild =
+      submitted.kind === 'new' && (await isOutdated(this.#options.fs, submitted.job));
+    return mustRebuild ? this.#rebuildRestored(submitted, command) : submitted;
+  }
+
+  /** Null unless the job has ended in order to get other stages (`execute/reorder-job.ts`). */
+  async #restoreReordered(command: Command): Promise<Submitted | null> {
+    const restore = continuesOwnJob(command) ? await asRestore(this.#options, command) : null;
+    if (restore === null) return null;
+    const submitted = await withUploadedSavepoint(this.#options.fs, restore, () =>
+      this.carryOut(restore),
+    );
+    if (submitted.kind !== 'new') return submitted;
+    const notes = [REORDERED, ...(submitted.notes ?? [])];
+    return this.#afterRestore({ ...submitted, notes }, restore);
   }
 
   /** Serves `plan`, and removes what the client has uploaded for it. */
@@ -188,6 +205,10 @@ export class Commands {
     }
     if (decision.kind === 'refuse')
       return cleanUpAndThrow(options, id, combinedFault(decision.obstacles));
+    const resumes = decision.kind === 'continue' && decision.code === null;
+    const endIfUnordered = () => unlessRefused(options, id, () => endUnordered(options, facts));
+    if (resumes && continuesOwnJob(command) && (await endIfUnordered()))
+      return present(await this.#restoreReordered(command), 'the job has ended to be restored');
     // The job that continues gets its new addresses with its code, and must then be read as it is stored.
     const { moves: _, ...unmoved } = facts;
     const executing = decision.kind === 'continue' ? this.#optionsFor(unmoved) : options;
@@ -275,6 +296,10 @@ export class Commands {
     const isComplete = !isOver || (await known.isComplete(known.find(job), plan));
     return isComplete ? { kind: 'unchanged', job, open: retried.open } : { kind: 'ended', job };
   }
+}
+
+function continuesOwnJob({ verb, restart, savepoint }: Command): boolean {
+  return verb === 'run' && !restart && savepoint === undefined;
 }
 
 /** Points each obstacle at the source or sink that it is about, if the job's code has been loaded. */

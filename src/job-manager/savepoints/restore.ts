@@ -88,7 +88,7 @@ type Job = Pick<JobPlan, 'id' | 'spec'>;
 /** Removes the savepoint of `request`, if it has one, once `submit` has an answer that a repeat would not change. */
 export async function withUploadedSavepoint<T>(
   fs: FileSystem,
-  { id, savepoint }: SubmitRequest,
+  { id, savepoint }: Partial<Pick<SubmitRequest, 'id' | 'savepoint'>>,
   submit: () => Promise<T>,
 ): Promise<T> {
   if (id === undefined || savepoint === undefined) return submit();

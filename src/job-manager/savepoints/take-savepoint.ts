@@ -63,7 +63,7 @@ const STARTING_MS = 600_000;
 const EXPORT_MS = 10_000;
 /** A savepoint that is this old was left by a command that died. */
 const ABANDONED_MS = 6 * 3_600_000;
-const FINAL = 'final';
+export const FINAL = 'final';
 
 export interface SavepointOptions {
   readonly leader: Leader;
@@ -334,7 +334,7 @@ const APPEND_BYTES = 1024 * 1024;
 export async function storeBytes(
   fs: FileSystem,
   name: string,
-  pieces: AsyncIterable<Uint8Array>,
+  pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<void> {
   const writer = await fs.openWriter(name, 'savepoint', 1, { create: true });
   let seq = 0;

@@ -46,6 +46,17 @@ export function storedOrderedSinks({ stages }: JobSpec): OrderedSinks {
   );
 }
 
+/** Whether `planned` has a merging part (3), or a stage of one task (4), where the same job as `stored` has not. */
+export function ordersMore(planned: JobSpec, stored: JobSpec): boolean {
+  const before = storedOrderedSinks(stored);
+  const merges = [...storedOrderedSinks(planned)].some(([stage, sinks]) =>
+    sinks.some((sink) => !before.get(stage)?.includes(sink)),
+  );
+  const single = planned.stages.filter((stage) => !canHaveTasks(stage, planned));
+  const shared = stored.stages.filter((stage) => canHaveTasks(stage, stored));
+  return merges || shared.some(({ name }) => single.some((stage) => stage.name === name));
+}
+
 /** The sinks that have a key (1). @throws OPERATOR_START_FAILED */
 export async function keyedSinksOf(job: DescribedJob, clock: Clock): Promise<KeyedSink[]> {
   const withMessages = await writersOfMessages(job, clock);

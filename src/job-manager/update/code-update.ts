@@ -195,6 +195,8 @@ export async function applyUpdate(
 
 interface NewCode extends Pick<Replanning, 'edit'> {
   readonly hasSameParsing?: boolean | undefined;
+  /** They are not thrown. That is always so for an `edit`. */
+  readonly returnsMisfits?: boolean;
   readonly code: JobSpec['code'];
   readonly written: WrittenJob | null;
 }
@@ -210,7 +212,7 @@ interface LoadedCode extends Replanned {
 export async function planCode(
   options: CodeUpdateOptions,
   { id, spec: stored }: Pick<JobPlan, 'id' | 'spec'>,
-  { code, written, hasSameParsing, edit }: NewCode,
+  { code, written, hasSameParsing, edit, returnsMisfits }: NewCode,
 ): Promise<LoadedCode> {
   const withCode = (spec: JobSpec): JobSpec => ({ ...spec, ...(code && { code }) });
   const load = (spec: JobSpec) => loadOperators(options, { id, spec: withCode(spec) });
@@ -245,7 +247,8 @@ export async function planCode(
   const job = { id, spec: stored, fs: options.fs, host };
   const replanned = await replan(job, described, { parsing, clock: options.clock, edit });
   const [misfit] = replanned.misfits;
-  if (misfit !== undefined && !edit) throw unsupportedChange(stored, misfit, replanned);
+  if (misfit !== undefined && !edit && !returnsMisfits)
+    throw unsupportedChange(stored, misfit, replanned);
   const { envFrom: _, ...planned } = withLetterLimit(replanned.spec, described.streams);
   const origins = originsOf(stored, described.spec);
   const added = writtenOf(described).parsing.filter((_, i) => origins.sources[i] < 0);

@@ -25,6 +25,7 @@ import type { EditFacts } from '../resolve/edit-facts.ts';
 import { runPasses } from '../resolve/passes.ts';
 import { ambiguousColumns, keepsRecords } from '../resolve/source-types.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
+import { ordersMore } from '../streams/ordered-sinks.ts';
 import { oneTask } from '../streams/part-settings.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { bundledSources } from '../streams/several-readers.ts';
@@ -85,6 +86,8 @@ export interface Replanned {
   readonly queriesFit?: boolean;
   /** The misfit concerns only a partitioned query. */
   readonly needsOneTask?: boolean;
+  /** The planned stages keep an order for a sink that the stored ones do not. */
+  readonly lacksOrder?: boolean;
 }
 
 /** @throws what planning a new job throws */
@@ -113,15 +116,14 @@ export async function replan(
   if (texts.misfit !== null && !edit) return unfit(texts.misfit);
   const unpartitioned = lostPartitioning(stored, planned);
   if (edit && unpartitioned !== null) return { ...unfit(unpartitioned), needsOneTask: true };
-  const plannedSinks = sinkSpecs(planned);
   const graphEdit = { stored, planned, origins };
   const isSameGraph = origins.isSameGraph && !(edit && firstStateful(graphEdit));
   const stageMisfit =
     changedState(graphEdit, edit !== undefined) ??
     (isSameGraph ? changedStages(stored, planned) : changedLinks(graphEdit));
-  if (stageMisfit !== null)
-    return { ...unfit(stageMisfit), queriesFit: sinkSpecs(stored).length === plannedSinks.length };
+  if (stageMisfit !== null) return { ...unfit(stageMisfit), ...compareStages(stored, planned) };
 
+  const plannedSinks = sinkSpecs(planned);
   const misfits: (string | null)[] = [];
   const sinks = sinksOf({ id: '', spec: stored }).map((output) => {
     const edited = plannedSinks[origins.sinks.indexOf(sinkNumber(output))];
@@ -149,6 +151,11 @@ export async function replan(
     canLoadState: true,
     misfits: misfits.filter((misfit) => misfit !== null),
   };
+}
+
+function compareStages(stored: JobSpec, planned: JobSpec) {
+  const queriesFit = sinkSpecs(stored).length === sinkSpecs(planned).length;
+  return { queriesFit, lacksOrder: ordersMore(planned, stored) };
 }
 
 /** Resolves the edited job as if it were new. It reads input only for the sake of new sources and sinks. */

@@ -1,0 +1,73 @@
+/** A job whose stored stages do not keep the order within a sink's key gets such stages when it resumes. */
+import test, { type ExecutionContext } from 'ava';
+import {
+  ARCHIVE,
+  feed,
+  jobFile,
+  ROWS,
+  RUN,
+  STORED,
+} from '../fixtures/format-4-f3ac2679e/unordered.ts';
+import { lastOfEach } from '../helpers/assignments.ts';
+import { oneLine } from '../helpers/one-line.ts';
+import { until } from '../helpers/poll.ts';
+import { Place } from './helpers/place.ts';
+
+const MOVED = /continues from a savepoint/;
+
+async function storedJob(t: ExecutionContext, name: string): Promise<Place> {
+  const place = new Place(t, (await ARCHIVE.extractJob(t, name)).dir);
+  feed(place.dir, ROWS.slice(STORED));
+  return place;
+}
+
+/** Runs the job until it has read all input, and suspends it. Returns its stderr. */
+async function catchUp(t: ExecutionContext, place: Place): Promise<string> {
+  const running = place.start(RUN);
+  t.teardown(() => running.interrupt());
+  let hasEnded = false;
+  void running.ended.then(() => {
+    hasEnded = true;
+  });
+  const hasAll = () =>
+    /starts|resumed/.test(running.stderr()) && place.lines('history.jsonl').length >= ROWS.length;
+  await until(() => hasEnded || hasAll(), { what: 'all results' });
+  running.interrupt();
+  return (await running.ended).stderr;
+}
+
+async function checkResults(t: ExecutionContext, place: Place): Promise<void> {
+  await place.done(t, ['stop', 'q']);
+  const [latest, history] = ['latest.jsonl', 'history.jsonl'].map((file) =>
+    place.lines(file).map((line) => JSON.parse(line)),
+  );
+  t.deepEqual(lastOfEach(latest, 'ticket'), lastOfEach(ROWS, 'ticket'));
+  const numbers = history.map(({ seq }) => seq);
+  t.deepEqual(numbers.slice(STORED), [...ROWS.keys()].slice(STORED));
+  t.is(new Set(numbers).size, ROWS.length);
+  for (const { seq, agent, handled } of history.filter((row) => 'handled' in row))
+    t.is(handled, ROWS.slice(0, seq + 1).filter((row) => row.agent === agent).length);
+}
+
+for (const name of ['keyed', 'stateless']) {
+  test.serial(
+    `a ${name} job of 1.1.0 resumes with its keys in order, and moves only once`,
+    async (t) => {
+      const place = await storedJob(t, name);
+      t.regex(await catchUp(t, place), MOVED);
+      t.notRegex(await catchUp(t, place), MOVED);
+      await checkResults(t, place);
+    },
+  );
+}
+
+test.serial(
+  'a job whose restore is refused keeps its state for the corrected command',
+  async (t) => {
+    const place = await storedJob(t, 'archived');
+    t.regex(oneLine(await catchUp(t, place)), /again=append/);
+    place.write('job.json', jobFile('archived', 'parts/?again=append'));
+    t.regex(await catchUp(t, place), MOVED);
+    await checkResults(t, place);
+  },
+);
