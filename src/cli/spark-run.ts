@@ -178,6 +178,10 @@ function driverOptions({ flags, given }: CommandLine, skipped: readonly FlagName
   if (format !== undefined) args.push(`--format=${format}`);
   for (const name of new Set(given)) {
     if (INDIRECT_OPTIONS.includes(name) || skipped.includes(name)) continue;
+    if (name === 'spreadsheet' && flags.spreadsheet === false) {
+      args.push('--no-spreadsheet');
+      continue;
+    }
     const option = `--${kebabCase(name)}`;
     if (!DRIVER_OPTIONS.includes(name))
       throw usage(`${option} does not apply to --spark; leave it out`);

@@ -8,7 +8,7 @@ test('run --spark hands its options to the driver, and passes on its refusal', a
   const place = new Place(t);
   place.write('job.py', JOB);
   const words = ['run', 'job.py', '--spark', 'local', '--strict', '--source', 'events=hydfs:x'];
-  const { code, stderr } = await place.run(words);
+  const { code, stderr } = await place.run([...words, '--no-spreadsheet']);
   t.regex(stderr, /^rainstorm: cannot run job\.py on Spark: the source events does not read files/);
   t.is(code, 2);
 });

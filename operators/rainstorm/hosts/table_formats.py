@@ -120,6 +120,11 @@ def _refuse_underscores(source: str, root: str, files: Sequence[str], logged: Se
         )
 
 
+def is_in_delta_table(file: str, folders: Folders) -> bool:
+    folder = dirname(file)
+    return any(_log_in(table, folders)[0] == DELTA for table in _possible_tables(folder, folder))
+
+
 def _refuse_lost_rows(source: str, gap: str | None, unknown: set[str], missing: Sequence[str]) -> None:
     """The part of a log that is missing may have committed the files that it does not list."""
     lost = gap if gap and unknown else next(iter(missing), None)

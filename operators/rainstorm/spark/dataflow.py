@@ -52,6 +52,9 @@ class Dataflow:
         self._lines = storage.lines
         self._level = level
         self._kept: list[Rdd] = []
+        for sink in graph.sinks:
+            if sink.options.get('format') == 'csv' and 'spreadsheet' not in sink.options:
+                job.formula_columns[graph.names[sink]] = sink.options.get('columns') or ()
         self._queries: QueryPlans | None = None
         if any(node.kind == 'sql' for node in graph.nodes):
             from . import query_plans

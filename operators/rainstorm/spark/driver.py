@@ -86,7 +86,7 @@ def _options() -> Namespace:
         parser.add_argument(name)
     for name in ('--source', '--spark-conf'):
         parser.add_argument(name, action='append', default=[])
-    for name in ('--overwrite', '--strict'):
+    for name in ('--overwrite', '--strict', '--no-spreadsheet'):
         parser.add_argument(name, action='store_true')
     for name in ('--tasks', '--max-dead-letters'):
         parser.add_argument(name, type=int)
@@ -131,6 +131,8 @@ def _prepare_sinks(graph: Graph, options: Namespace) -> None:
     for sink in graph.sinks:
         if sink.path == '-':
             sink.path = None
+        if options.no_spreadsheet:
+            sink.options.setdefault('spreadsheet', False)
         check_sink(sink)
     folders = sorted(os.path.normpath(sink.path) + '/' for sink in graph.sinks if sink.path)
     for outer, inner in zip(folders, folders[1:]):

@@ -11,7 +11,7 @@ from .planning import ONE_TASK
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from .._files import Format
@@ -29,6 +29,8 @@ class Job:
         self.partitions = partitions
         self.inputs: list[tuple[Format, list[File]]] = []  # by the number of a source
         self.files: dict[str, list[File]] = {}  # by its name
+        # By each CSV sink that takes no formulas, the columns that it selects, if any.
+        self.formula_columns: dict[str, Sequence[str]] = {}
         self.is_short = False  # as in `graph/short_input.py`
         self.started_at = time_ns() // 1000
         self.memory: int | None = None  # the bytes beyond which a query spills

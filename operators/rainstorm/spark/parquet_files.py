@@ -8,6 +8,7 @@ only another file has `note`.
 from __future__ import annotations
 
 import json
+import re
 from itertools import islice, repeat
 
 from ..formats.data_types import format_type
@@ -30,6 +31,8 @@ if TYPE_CHECKING:
     from .parquet_schema import Stored
 
 PIECE_ROWS = 1024
+# The parts of an archive only ever gain columns, but their names do not show their order.
+_ARCHIVE_PART = re.compile(r'(?:^|/)part-(?:[\da-f]{32}_k|-schema-)[^/]*$')
 
 
 class ParquetFile:
@@ -40,6 +43,7 @@ class ParquetFile:
         self.common: dict[str, DataType] = {}  # the columns of its source; one that this file lacks is null
         self.projection: Collection[str] | None = None  # the columns that a query needs, in lower case; None for all
         self.is_queried = False
+        self.may_lack_columns = False  # it has no rows, or the log of its table declares the columns
 
     def _common_name(self, column: str) -> str:
         """The source's name for a column of this file. An earlier file may spell it in another case."""
@@ -134,6 +138,15 @@ def unite_columns(pattern: str, files: Sequence[ParquetFile], form: Format) -> N
     chosen = {name: common[name] for name in form.columns if name in common}
     for file in files:
         file.common = chosen
+
+
+def headers_of(files: Iterable[ParquetFile]) -> dict[tuple[str, ...], str]:
+    """Each list of columns with the first file that has it. It leaves out the files that may lack some."""
+    headers: dict[tuple[str, ...], str] = {}
+    for file in files:
+        if not (file.may_lack_columns or _ARCHIVE_PART.search(file.path)):
+            headers.setdefault((*file.columns, *file.indexes, *getattr(file.path, 'values', ())), file.path)
+    return headers
 
 
 def type_facts(files: Sequence[ParquetFile]) -> dict[str, Any]:

@@ -17,8 +17,10 @@ from ..graph.nodes import Map, Source
 from ..graph.query import OPTIONS, Query
 from ..hosts.compiling import compile_queries
 from ..runtime.query.binding import Binding
+from ..runtime.query.csv_checks import missing_column
 from ..sql.api import FILENAME, RESULT
 from . import RefusedError, SparkError
+from .parquet_files import headers_of
 from .planning import BY_KEY, BY_ROW, GATHERED, MERGED, ONE_TASK
 from .query_tasks import result_types
 from .samples import Samples
@@ -105,12 +107,19 @@ class QueryPlans:
         return plans
 
     def _prepare_files(self, query: Query, plan: Plan | None) -> None:
-        """Notes on the files of a query whether they may be split, and which Parquet columns are needed."""
+        """Notes on the files of a query whether they may be split, and which Parquet columns are needed.
+
+        Raises RefusedError if a Parquet file lacks one of those.
+        """
         for table in query.tables:
             source = table.origin
             if not isinstance(source, Source):
                 continue
-            for file in self._job.files[self._graph.names[source]]:
+            files = self._job.files[self._graph.names[source]]
+            headers = headers_of(file.parquet for file in files if file.parquet)
+            if plan and (problem := missing_column(headers, plan.used[table.name], table.optional)):
+                raise RefusedError(problem)
+            for file in files:
                 if table.clock:  # whether a row is late depends on all earlier rows of its file
                     file.is_split = False
                 if file.parquet:

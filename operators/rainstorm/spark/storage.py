@@ -23,7 +23,7 @@ from pyspark.sql.types import DataType
 
 from .._files import PIECE_BYTES
 from ..hosts.inputs import natural_order
-from ..hosts.table_formats import is_partition, uncommitted_files
+from ..hosts.table_formats import is_in_delta_table, is_partition, uncommitted_files
 from ..hosts.tables import BOOKKEEPING, with_partitions
 from . import RefusedError, SparkError
 from .parquet_files import ParquetFile, range_indexes, unite_columns
@@ -80,9 +80,12 @@ class Storage:
         first = next((file for file in files if file.size), files[0])
         if self._start_of(first, 4) == b'PAR1':
             files = [file for file in files if file.size]
+            has_log = is_in_delta_table(first.name, self)
             with ThreadPoolExecutor(OPEN_FOOTERS) as pool:
                 for file, footer in zip(files, pool.map(self._footer, files)):
                     file.parquet = self._described(file, footer)
+                    has_rows = any(group.getRowCount() for group in footer.getBlocks())
+                    file.parquet.may_lack_columns = has_log or not has_rows
             unite_columns(pattern, [file.parquet for file in files if file.parquet], form)
         elif form.typed or form.columns is not None:
             raise RefusedError(f'cannot read {pattern} with typed= or columns=: it is not Parquet; remove the option')

@@ -27,7 +27,7 @@ from .._results import text_of
 from ..graph.query import Query
 from ..hosts import YOUNG_OBJECTS
 from ..runtime.chunk import FOREVER, NEVER
-from ..runtime.context import Context, Input, RetryUnsafeError, UnsupportedError
+from ..runtime.context import Context, Failure, Input, RetryUnsafeError, UnsupportedError
 from ..runtime.runner import MANY_RECORDS, Runner
 from ..runtime.sinks import LineSink
 from . import SparkError
@@ -35,6 +35,7 @@ from .job import Job, Summary
 from .planning import STATE_ADVICE, plan_for_spark, sources_of
 from .reading import segment_pieces
 from .shuffle import SparkBuilder, by_lane, receive
+from .writing import HAS_FORMULA, without_formulas
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -42,7 +43,6 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ..graph.nodes import Sink, Source
-    from ..runtime.context import Failure
     from ..runtime.operator import Operator
     from .query_tasks import StoreBlock
     from .reading import File
@@ -216,7 +216,13 @@ class Task:
 
     def _sink(self, context: Context, sink: Sink) -> Operator:
         def write(number: int, lines: bytes) -> None:
-            self.summary.counts['results', self.graph.names[sink]] += number
+            name = self.graph.names[sink]
+            if name in self.job.formula_columns:
+                lines, rejected = without_formulas(lines, self.job.formula_columns[name])
+                number -= len(rejected)
+                for line in rejected:
+                    self._failed(Failure(ValueError(HAS_FORMULA), json.loads(line), {0: f'sink {name}'}))
+            self.summary.counts['results', name] += number
             self._rows.append((self.part.outputs.index(sink), lines))
 
         operator = LineSink(context, sink, write)

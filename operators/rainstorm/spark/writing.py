@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import re
 
-from ..formats.csv_rows import csv_line, row_values
+from ..formats.csv_rows import csv_line, row_values, runs_as_formula
 from ..formats.data_types import format_type, parse_type
 from ..formats.result_fields import fields_of
 from . import RefusedError
@@ -38,6 +38,30 @@ _SPARK_TYPES = {
 }
 # An integer with fewer digits fits in 64 bits.
 _LONG_NUMBER = re.compile(rb'\d{19}')
+# Every formula has one of these characters.
+_MAY_HAVE_FORMULA = re.compile(rb'[=(|]|\\u00')
+HAS_FORMULA = (
+    'a spreadsheet would run one of its cells as a formula; to write such cells as they are, pass --no-spreadsheet, '
+    'or set spreadsheet to false on the sink'
+)
+
+
+def without_formulas(block: bytes, selected: Sequence[str]) -> tuple[bytes, list[bytes]]:
+    """The results that are safe as CSV, and the others. `selected` has the columns that the user has listed, if any."""
+    if not _MAY_HAVE_FORMULA.search(block):
+        return block, []
+    kept = []
+    rejected = []
+    for line in block.split(b'\n')[:-1]:
+        fields = (fields_of(line) if _MAY_HAVE_FORMULA.search(line) else None) or {}
+        # A query names a column after its expression, such as `-sum(n)`.
+        header = [name for name in fields if name.startswith('=')]
+        cells = row_values(fields, selected, is_selection=True) if selected else [*header, *fields.values()]
+        if any(map(runs_as_formula, cells)):
+            rejected.append(line)
+        else:
+            kept.append(line + b'\n')
+    return b''.join(kept), rejected
 
 
 def column_names(blocks: Iterable[bytes]) -> Iterator[list[str] | bytes]:

@@ -3,6 +3,7 @@ random graphs through it.
 """
 
 import io
+import json
 import os
 import pickle
 import random
@@ -85,6 +86,17 @@ class Results(unittest.TestCase):
         [letter] = ran.letters
         self.assertEqual((ran.sinks['out'], letter['file'], letter['line']), ([1], 'in', 2))
         self.assertRegex(letter['trace'], r'(?s)^Traceback.*line 3.*ZeroDivisionError')
+
+    def test_a_csv_row_with_a_formula_is_a_dead_letter(self):
+        files = {'in': b'{"n": 1, "v": "=1+1"}\n{"n": 2, "v": "+49 (30) 1"}\n{"n": 3, "v": "@SUM(A1)"}\n'}
+        script = "import rainstorm\nrainstorm.jsonl('in').to('out', format='csv', {})"
+        ran = run(script.format(''), files)
+        self.assertEqual([row['n'] for row in ran.sinks['out']], [2])
+        self.assertEqual([json.loads(letter['value'])['n'] for letter in ran.letters], [1, 3])
+        self.assertIn('--no-spreadsheet', ran.letters[0]['reason'])
+        for option in ('spreadsheet=False', "columns=['n']"):
+            ran = run(script.format(option), files)
+            self.assertEqual((len(ran.sinks['out']), ran.letters), (3, []))
 
     def test_state_that_shows_only_at_run_time_fails_the_job(self):
         script = "import rainstorm\ns = rainstorm.jsonl('in')\ns.filter(lambda r, seen=[]: seen.append(r))\ns.to('out')"

@@ -11,9 +11,15 @@ from contextlib import redirect_stderr
 from pathlib import Path
 from unittest import mock
 
-from fake_spark import run_job
+from fake_spark import graph_of, run_job
+from rainstorm._files import Format
 from rainstorm.spark import RefusedError, SparkError
+from rainstorm.spark.job import Job
+from rainstorm.spark.parquet_files import ParquetFile, unite_columns
+from rainstorm.spark.parquet_schema import Leaf
 from rainstorm.spark.planning import BY_KEY, BY_ROW, GATHERED, MERGED, ONE_TASK
+from rainstorm.spark.query_plans import QueryPlans
+from rainstorm.spark.reading import File
 from rainstorm.spark.writing import spark_schema, wide_members
 from rainstorm.sql.run import view
 from sql_model.queries import ordered_tables, random_query, random_script
@@ -223,6 +229,27 @@ class Sharing(unittest.TestCase):
             on_spark(step("FROM 'in'"), files, 40)
         ran = on_spark(step("SELECT name FROM csv('in', encoding := 'cp1252') WHERE n = 2"), files, 40)
         self.assertEqual(ran.sinks['out'], [{'name': 'Köln'}])
+
+    def test_a_parquet_column_must_not_disappear(self):
+        def compiled(query, schemas):
+            files = [File(name, name, 1) for name in schemas]
+            for file in files:
+                file.parquet = ParquetFile(file.name, dict.fromkeys(schemas[file.name], Leaf('INT64', ['INT64'], {})), {})
+            unite_columns('in', [file.parquet for file in files], Format('jsonl'))
+            graph = graph_of(IMPORTS + step(query))
+            job = Job(None, 1)
+            job.inputs = [(Format('jsonl'), files)]
+            job.configure(graph)
+            QueryPlans(graph, job, None)
+            return list(*job.result_types.values())
+
+        dropped = {'a': ['id', 'n'], 'b': ['id']}
+        with self.assertRaisesRegex(RefusedError, r"b has no column n.*optional := \['n'\]"):
+            compiled("FROM 'in'", dropped)
+        self.assertEqual(compiled("FROM source('in', optional := ['n'])", dropped), ['id', 'n'])
+        self.assertEqual(compiled("SELECT id FROM 'in'", dropped), ['id'])
+        self.assertEqual(compiled("FROM 'in'", {'a': ['id'], 'b': ['id', 'n']}), ['id', 'n'])
+        self.assertEqual(compiled("FROM 'in'", {'a': ['id', 'n'], f'in/part-{"0" * 32}_k': ['id']}), ['id', 'n'])
 
     def test_parquet_gets_only_the_types_that_spark_stores_exactly(self):
         columns = {'a`b': 'list<struct<n:integer,sum:integer>>'}

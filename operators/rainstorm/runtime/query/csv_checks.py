@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 
 from ..._patterns import lazy_pattern
@@ -28,22 +28,32 @@ def check_header(names: Sequence[str]) -> None:
 
 
 def check_file_columns(table: TableInput, read: Sequence[str]) -> None:
-    """Without the engine, applies the rule of `connectors/text/file-columns.ts`. Raises UnsupportedError."""
-    dialect = table.dialect
-    if dialect is None or len(dialect.headers) < 2 or '*' in table.optional:
-        return
-    files = [(file, names, set(map(str.lower, names))) for names, file in dialect.headers.items()]
+    """For the CSV files that have been read so far. Raises UnsupportedError."""
+    headers = table.dialect.headers if table.dialect else {}
+    if problem := missing_column(headers, read, table.optional):
+        raise UnsupportedError(problem)
+
+
+def missing_column(headers: Mapping[tuple[str, ...], str], read: Sequence[str], optional: Collection[str]) -> str:
+    """Without the engine, applies the rule of `connectors/text/file-columns.ts`. Returns the problem, or ''.
+
+    `headers` has each list of columns, in reading order, with a file that has it.
+    """
+    if len(headers) < 2 or '*' in optional:
+        return ''
+    files = [(file, names, set(map(str.lower, names))) for names, file in headers.items()]
     for column in read:
-        if column.lower() in map(str.lower, table.optional):
+        if column.lower() in map(str.lower, optional):
             continue
         having = [n for n, (_, _, own) in enumerate(files) if column.lower() in own]
         for n, (file, names, own) in enumerate(files if having else ()):
             if n not in having and (n > having[0] or not own <= files[having[0]][2]):
-                raise UnsupportedError(
+                return (
                     f'{file} has no column {column}, unlike other files of its source (its columns are '
                     f"{', '.join(names)}); correct the file, or read null there with "
                     f"source(..., optional := ['{column}'])"
                 )
+    return ''
 
 
 def check_row(row: Row, is_quote_declared: bool, pads: bool = False) -> None:
