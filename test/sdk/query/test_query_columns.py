@@ -2,29 +2,18 @@
 
 import contextlib
 import datetime
-import io
 import tempfile
 import unittest
 from pathlib import Path
 from types import SimpleNamespace
 
 import rainstorm
-from rainstorm import _warnings
 from rainstorm.graph import query as forms
 from rainstorm.graph.nodes import GraphError
 from rainstorm.runtime.context import UnsupportedError
 from rainstorm.runtime.query.rows import sample_of
 from rainstorm.runtime.query.schema import Schema
-from rainstorm.sql.api import CHANGES, CSV_OBJECTS, JSON_LINES, Csv, Table, View, compile_query, infer_columns
-from rainstorm.sql.read import new_fields
-
-
-@contextlib.contextmanager
-def warnings():
-    _warnings._reported.clear()
-    new_fields._reported.clear()
-    with contextlib.redirect_stderr(io.StringIO()) as text:
-        yield text
+from rainstorm.sql.api import CHANGES, CSV_OBJECTS, JSON_LINES, Csv, SqlError, Table, View, compile_query, infer_columns
 
 
 def over_csv(query, *lines, **options):
@@ -111,23 +100,25 @@ class NumbersAsText(unittest.TestCase):
 
 
 class NewFields(unittest.TestCase):
-    def warned(self, query, data, layout=JSON_LINES, **options):
+    def lost(self, query, data, layout=JSON_LINES, **options):
+        """By line, the field for which it is rejected."""
         columns = {'id': 'int64', 'wind': 'list<struct<speed:int64>>'}
         view = View(compile_query(query, {'t': Table(columns, inferred=tuple(columns), is_open=True, **options)}))
-        with contextlib.closing(view), warnings() as text:
-            view.absorb('t', data, layout)
-        return sorted(line.split()[6] for line in text.getvalue().splitlines())
+        with contextlib.closing(view):
+            rejected = view.absorb('t', data, layout).rejected
+        return {n: problem.partition('would lack the field ')[2].partition(',')[0] for n, problem in rejected}
 
-    def test_a_field_that_the_results_would_show_is_reported(self):
-        row = b'{"id": 1, "hail": true, "wind": [{"speed": 3, "gust": 9}]}'
-        self.assertEqual(self.warned('FROM t', row + b'\n{"id": 2}\nbroken\n'), ['hail', 'wind.gust'])
-        self.assertEqual(self.warned('SELECT count(*), max(wind[1].speed) FROM t', row), [])
-        self.assertEqual(self.warned('FROM t', b'1,yes\n', Csv(('id', 'hail'))), ['hail'])
+    def test_a_field_that_the_results_would_show_rejects_its_row(self):
+        rows = b'{"hail": true}\n{"id": 2, "hail": null}\n{"wind": [{"speed": 3, "gust": 9}]}\n'
+        self.assertEqual(self.lost('FROM t', b'broken\n' + rows), {0: '', 1: 'hail', 3: 'wind.gust'})
+        self.assertEqual(self.lost('SELECT count(*), max(wind[1].speed) FROM t', rows), {})
+        self.assertEqual(self.lost('FROM t', b'1,yes\n2,\n', Csv(('id', 'hail'))), {0: 'hail'})
         change = b'{"op": "c", "after": {"id": 1, "hail": true}}\n{"op": "d", "before": {"id": 1}}\n'
-        self.assertEqual(self.warned('FROM t', change, CHANGES, key=('id',), changing=True), ['hail'])
+        with self.assertRaisesRegex(SqlError, 'would lack the field hail'):
+            self.lost('FROM t', change, CHANGES, key=('id',), changing=True)
 
-    def test_a_field_is_reported_if_the_query_prints_or_compares_its_row_or_object(self):
-        row = b'{"id": 1, "hail": true, "wind": [{"speed": 3, "gust": 9}]}'
+    def test_a_field_rejects_its_row_if_the_query_prints_or_compares_its_row_or_object(self):
+        rows = b'{"id": 1, "hail": true}\n{"id": 2, "wind": [{"speed": 3, "gust": 9}]}\n'
         for query in (
             'SELECT to_json(t) FROM t',
             'SELECT md5(r::VARCHAR) FROM t AS r',
@@ -148,7 +139,7 @@ class NewFields(unittest.TestCase):
             'SELECT list_transform(wind, lambda w: hash(w)) FROM t',
             'WITH c(n, w) AS (SELECT id, wind FROM t) SELECT count(DISTINCT w) FROM c',
         ):
-            self.assertEqual(self.warned(query, row), ['hail', 'wind.gust'], query)
+            self.assertEqual(self.lost(query, rows), {0: 'hail', 1: 'wind.gust'}, query)
         for query in (
             'SELECT count(*) FROM (FROM t UNION ALL FROM t) WHERE wind IS NOT NULL AND len(wind) > 0',
             'SELECT DISTINCT id, wind[1].speed::VARCHAR FROM t AS id',
@@ -158,7 +149,7 @@ class NewFields(unittest.TestCase):
             'SELECT list_filter(wind, lambda w: w.speed > 1)[1].speed FROM t',
             'WITH c(n, w) AS (SELECT id, wind FROM t) SELECT n + 1 FROM c WHERE EXISTS (FROM t)',
         ):
-            self.assertEqual(self.warned(query, row), [], query)
+            self.assertEqual(self.lost(query, rows), {}, query)
 
     def test_a_type_with_a_table_adds_a_column(self):
         rows = [{'id': n, 'note': 'x' * 9000} for n in range(40)] + [{'id': 40, 'hail': 7}]

@@ -234,7 +234,8 @@ class Sharing(unittest.TestCase):
         def compiled(query, schemas):
             files = [File(name, name, 1) for name in schemas]
             for file in files:
-                file.parquet = ParquetFile(file.name, dict.fromkeys(schemas[file.name], Leaf('INT64', ['INT64'], {})), {})
+                columns = dict.fromkeys(schemas[file.name], Leaf('INT64', ['INT64'], {}))
+                file.parquet = ParquetFile(file.name, columns, {})
             unite_columns('in', [file.parquet for file in files], Format('jsonl'))
             graph = graph_of(IMPORTS + step(query))
             job = Job(None, 1)

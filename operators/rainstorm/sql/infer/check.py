@@ -89,6 +89,8 @@ class TypeCheck:
         batch = RawBatch(database, blocks, input_format, table, staged)
         can_absorb = self.judge(profile(batch, probes))
         if can_absorb and self._may_lose_fields:
+            if staged is None:  # a malformed line may still be among the rows, and would shift their numbers
+                return False
             self._reject_lost_fields(batch)
         if can_absorb and self.ambiguous:
             lines = enumerate(batch.lines())
