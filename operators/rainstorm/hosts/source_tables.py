@@ -223,9 +223,8 @@ def source_tables(graph: Graph, node: Query, binding: Binding, sources: Facts) -
         is_registered = schema.schema_id is not None
         if schema.columns is None or not (is_loose or is_registered):
             continue
-        types = dict(schema.columns)
-        if is_loose:
-            types.update(declared_types(node, table, schema))
+        declared = declared_types(node, table, schema)
+        types = {**schema.columns, **declared} if is_loose else {**declared, **schema.columns}
         used = binding.plan.used[table.name] if binding.plan else types
         used_here = {column: types[column] for column in used if column in types}
         used_by_other_tables = found.get(name, {}).get('columns', {})

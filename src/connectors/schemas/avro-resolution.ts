@@ -14,6 +14,7 @@ import { BadData } from './bad-data.ts';
 import {
   checkUnshared,
   fieldPath,
+  isRetired,
   type Resolving,
   ROW_FIELDS,
   removedField,
@@ -102,6 +103,11 @@ class Resolver {
       if (at >= 0 && field.name !== source.name && !this.#resolving.isShared) {
         resolved.fields[at] = { ...source, label: field.label };
       }
+    }
+    const matched = new Set(sources.values());
+    for (const [at, field] of place.level === 'row' ? writer.fields.entries() : []) {
+      if (!matched.has(field) && isRetired(field.name, this.#resolving))
+        resolved.fields[at] = { ...field, type: { ...field.type, convert: () => 'null' } };
     }
     if (defaults.length === 0 || this.#resolving.isShared) return resolved;
     const added = `${writer.fields.length > 0 ? ',' : ''}${defaults.join(',')}}`;

@@ -7,6 +7,7 @@ import { defaultJson, isMessage, type Layout, labelOf, type Member } from './pro
 import {
   checkUnshared,
   fieldPath,
+  isRetired,
   type Resolving,
   ROW_FIELDS,
   removedField,
@@ -53,7 +54,11 @@ class Resolver {
       members.push(this.#member(sourceOf(field, writer, reader), field, inner));
       others.delete(labelOf(field));
     }
-    members.push(...Array.from(others, ([label, field]) => ({ label, field })));
+    const labels = new Set(reader.fieldsArray.map(labelOf));
+    for (const [label, field] of others) {
+      const isNull = level === 'row' && !labels.has(label) && isRetired(label, this.#resolving);
+      members.push(isNull ? { label, json: 'null' } : { label, field });
+    }
     return layout;
   }
 

@@ -5,6 +5,7 @@
  * 1. Only the columns that the query reads are resolved, so no other field can fail the job.
  * 2. A field that an earlier writer lacks has its default. One that a later writer lacks has been removed, and its
  *    default would be a wrong value.
+ * 3. A field of a row that only an earlier writer has is null, so that the query does not take it for a new one.
  */
 import type { SourceTable } from '../../job/index.ts';
 import type { DataSchema } from './data-schema.ts';
@@ -19,6 +20,11 @@ export type ResolvedSchema = Pick<DataSchema, 'toJson'>;
 
 /** No message of the writer's schema can give the query its columns. The text says why, and what to do. */
 export class Unresolvable extends Error {}
+
+/** Whether to leave out a field of a row that the reader lacks (3). The query may have declared it as a column. */
+export function isRetired(name: string, { isLater, isShared, columns }: Resolving): boolean {
+  return !isLater && !isShared && !Object.hasOwn(columns, name);
+}
 
 /** The fields of a change that have rows. */
 export const ROW_FIELDS: readonly string[] = ['before', 'after'];

@@ -103,6 +103,20 @@ test('Avro values are promoted, and an enum has its default only for a removed s
   t.like(readAvro(writer, reader, value, { isLater: true }), { state: 'OLD' });
 });
 
+test('a field that the reader lacks has a value only if it is new, declared or shared', (t) => {
+  const message = (more = '') => proto(`message Row { int32 id = 1; ${more} }`);
+  const value = { id: 1, fee: 2 };
+  for (const [options, fee] of [
+    [{}, null],
+    [{ isLater: true }, 2],
+    [{ isShared: true }, 2],
+    [{ columns: { id: 'int32', fee: 'int32' } }, 2],
+  ] as const) {
+    t.deepEqual(readAvro(avro(ID, field('fee', 'int')), avro(ID), value, options), { id: 1, fee });
+    t.deepEqual(readProto(message('int32 fee = 2;'), message(), value, options), { id: 1, fee });
+  }
+});
+
 test('an Avro schema fails only a query that reads the field which it lacks', (t) => {
   const read = (last: object, options: Options) => () =>
     readAvro(avro(ID), avro(ID, last), { id: 1 }, options);

@@ -59,6 +59,9 @@ class RegisteredTypes(unittest.TestCase):
         plan = Binding.decode(compiled('SELECT paid FROM t', DEBEZIUM)['binding']).plan
         self.assertEqual((plan.columns, plan.warnings), ({'paid': dict(DEBEZIUM['registered'])['paid']}, []))
 
+    def test_a_declared_column_is_read_although_the_schema_lacks_it(self):
+        self.assertEqual(table('SELECT fee FROM t', DEBEZIUM, types={'t.fee': 'BIGINT'})['columns'], {'fee': 'int64'})
+
     def test_values_that_another_step_reads_stay_plain(self):
         found = table('FROM t', DEBEZIUM, is_shared=True)
         self.assertEqual((found['columns'], found['isShared']), (dict(DEBEZIUM['types']), True))
