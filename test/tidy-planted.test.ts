@@ -63,23 +63,17 @@ test('a warning that bypasses the table is noticed, and so are unused rows and e
     ),
     sourceOf('src/cli/b.ts', "const message = 'lost' as Warning;"),
     sourceOf('src/cli/c.ts', "warning('SLOW', {}); texts.map(receivedWarning);"),
-    sourceOf('src/cli/d.ts', "unlistedWarning('known'); unlistedWarning('new');"),
-    sourceOf(
-      'src/cli/e.ts',
-      "import { unlistedWarning } from '../core/index.ts';\nunlistedWarning('known');",
-    ),
+    sourceOf('src/cli/e.ts', "import { receivedWarning } from 'x';\nreceivedWarning('known');"),
     sourceOf('src/cli/f.ts', ''),
   ];
-  const known = ['a wrong result'];
-  const unlisted = { 'src/cli/d.ts': known, 'src/cli/e.ts': known, 'src/cli/f.ts': known };
+  const receiving = ['src/cli/e.ts', 'src/cli/f.ts', 'src/cli/g.ts'];
   problemsOf(
     t,
-    checkWarnings(files, { codes: ['SLOW', 'SPARE'], receiving: ['src/cli/g.ts'], unlisted }),
+    checkWarnings(files, { codes: ['SLOW', 'SPARE'], receiving }),
     /a\.ts:3 writes the prefix/,
     /b\.ts:1 casts/,
     /nothing uses SPARE/,
-    /c\.ts has 1 uses of receivedWarning/,
-    /d\.ts has 2 uses of unlistedWarning.*add a row/,
+    /c\.ts has 1 uses of receivedWarning.*add a row/,
     /f\.ts has 0 uses.*shorten the list/,
     /g\.ts is gone/,
   );
@@ -108,7 +102,7 @@ test('an import of a higher layer, or past an index.ts, is noticed', (t) => {
 test('a Python warning without a row is noticed, and so is a row without a use', (t) => {
   const lines = [
     "warn('a', warning('SLOW', step=name))",
-    "warn('b', wrong_result('rows are lost'))",
+    "warn('b', warning('SLOW', step=other))",
     "warn('c', warning('ABSENT'))",
     "note('d', 'advice')",
     "warn('e', 'it is slow')",
@@ -118,14 +112,12 @@ test('a Python warning without a row is noticed, and so is a row without a use',
   const files = [sourceOf('operators/rainstorm/a.py', lines.join('\n'))];
   problemsOf(
     t,
-    checkPythonWarnings(files, { SLOW: {}, UNUSED: {} }, { 'b.py': ['rows repeat'] }),
+    checkPythonWarnings(files, { SLOW: {}, UNUSED: {} }),
     /a\.py:5: this warning does not come from the table/,
     /a\.py:6: this warning/,
     /a\.py:7: this warning/,
     /a\.py:3: ABSENT has no row/,
     /nothing warns of UNUSED/,
-    /a\.py warns of a wrong result/,
-    /b\.py warns of fewer wrong results/,
   );
 });
 

@@ -14,7 +14,7 @@ import { checkFaultCodes, checkFaultSentences, checkRemedies } from './helpers/t
 import { checkCycles, checkInnerLayers, checkLayers } from './helpers/tidy/layers.ts';
 import { checkOldFormats, namingOldFormats } from './helpers/tidy/old-formats.ts';
 import { checkProducts, namingProducts } from './helpers/tidy/products.ts';
-import { checkPythonWarnings, wrongResultsInPython } from './helpers/tidy/python-warnings.ts';
+import { checkPythonWarnings } from './helpers/tidy/python-warnings.ts';
 import { checkSeeds } from './helpers/tidy/seeds.ts';
 import {
   checkFileLength,
@@ -27,7 +27,7 @@ import { projectFiles, readSource, type Verdict } from './helpers/tidy/source.ts
 import { checkSystemAccess } from './helpers/tidy/system.ts';
 import { checkFailpoints, checkSkips, checkTitles } from './helpers/tidy/tests.ts';
 import { checkDefaultTiers, checkTestsAreLoaded } from './helpers/tidy/tiers.ts';
-import { checkWarnings, receivingWarnings, unlistedWarnings } from './helpers/tidy/warnings.ts';
+import { checkWarnings, receivingWarnings } from './helpers/tidy/warnings.ts';
 
 const root = join(import.meta.dirname, '..');
 const paths = projectFiles(root);
@@ -82,7 +82,7 @@ test('every fault sentence says what to do and has no period', (t) =>
 test('every warning of src comes from the table, and every row is used', (t) => {
   const codes = Object.keys(warningTable).filter((code) => !Object.hasOwn(pythonWarnings, code));
   const receiving = Object.keys(receivingWarnings);
-  gate(t, checkWarnings(src, { codes, receiving, unlisted: unlistedWarnings }));
+  gate(t, checkWarnings(src, { codes, receiving }));
 });
 test('a remedy follows a separator, so that it is printed as a hint', (t) =>
   gate(
@@ -90,7 +90,7 @@ test('a remedy follows a separator, so that it is printed as a hint', (t) =>
     checkRemedies(sources.filter(({ path }) => /^(src|operators)\/.*\.(ts|py)$/.test(path))),
   ));
 test('every warning of the Python package has a row, and every such row is used', (t) =>
-  gate(t, checkPythonWarnings(sources, pythonWarnings, wrongResultsInPython)));
+  gate(t, checkPythonWarnings(sources, pythonWarnings)));
 test('every folder of src begins with an essay and an example in its index.ts', (t) =>
   gate(t, checkIndexes(src)));
 test('test titles are unique', (t) => gate(t, checkTitles(tests)));

@@ -45,11 +45,6 @@ def received_warning(message: str) -> WarningText:
     return WarningText(message)
 
 
-def wrong_result(message: str) -> WarningText:
-    """A warning that a result may be wrong. The table admits none, so a tidy rule lets these only become fewer."""
-    return WarningText(message)
-
-
 def warning_line(message: WarningText) -> str:
     return f'warning: {message}'
 

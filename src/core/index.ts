@@ -88,7 +88,6 @@ export {
   isGapLine,
   isWarningLine,
   receivedWarning,
-  unlistedWarning,
   type Warning,
   type WarningCode,
   warning,

@@ -27,14 +27,6 @@ export function receivedWarning(message: string): Warning {
   return message as Warning;
 }
 
-/**
- * A warning that has no row, because it reports a result that may be wrong or missing. Each caller is a known
- * fault, and is listed in test/helpers/tidy/warnings.ts. That list may only shrink.
- */
-export function unlistedWarning(message: string): Warning {
-  return message as Warning;
-}
-
 /** The warning as it is printed, or as one of a command's notes. */
 export function warningLine(message: Warning): string {
   return PREFIX + message;

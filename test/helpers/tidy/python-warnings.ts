@@ -4,9 +4,6 @@ import { matchesIn, type Source, type Verdict } from './source.ts';
 const PACKAGE = 'operators/rainstorm/';
 const MECHANISM = `${PACKAGE}_warnings.py`;
 
-/** The warnings that report a wrong or missing result, and so have no row. This list may only shrink. */
-export const wrongResultsInPython: Readonly<Record<string, readonly string[]>> = {};
-
 /** The files that show a message which was made elsewhere: by the engine, by a plug-in, or for a plan. */
 const RELAYS = [
   'api/submitting.py',
@@ -20,9 +17,8 @@ const RELAYS = [
 ];
 
 const ROW_USED = /\bwarning\(\s*'(\w+)'/g;
-const WRONG_RESULT = /\bwrong_result\(/g;
 const SHOWN = /(?<!def )\b(?:warn|warning_line|(?<!_)warnings\.append)\(/g;
-const MADE = /\b(?:warning|wrong_result)\(/;
+const MADE = /\bwarning\(/;
 const BYPASS = /['"^(]warning: |\b(?:WarningText|received_warning)\(/gi;
 
 /** The statement that contains the call at `start`, with the one before it, which may have made the message. */
@@ -47,13 +43,12 @@ function bypassesIn(source: Source): string[] {
 }
 
 /**
- * Every warning of the package has a row or is listed in `wrongResults`, and every row is used. A plug-in's
+ * Every warning of the package has a row, and every row is used. A plug-in's
  * `context.warn` is exempt, since it states a fact about that plug-in's server.
  */
 export function checkPythonWarnings(
   files: readonly Source[],
   table: Readonly<Record<string, unknown>>,
-  wrongResults: Readonly<Record<string, readonly string[]>>,
 ): Verdict {
   const modules = files.filter(
     ({ path }) => path.startsWith(PACKAGE) && path.endsWith('.py') && path !== MECHANISM,
@@ -65,15 +60,5 @@ export function checkPythonWarnings(
     if (!(match[1] in table)) problems.push(`${place}: ${match[1]} has no row`);
   for (const code of Object.keys(table))
     if (!uses.some(({ match }) => match[1] === code)) problems.push(`nothing warns of ${code}`);
-
-  const found = new Map(
-    modules.map((source) => [source.path.slice(PACKAGE.length), matchesIn(source, WRONG_RESULT)]),
-  );
-  for (const file of new Set([...found.keys(), ...Object.keys(wrongResults)])) {
-    const count = found.get(file)?.length ?? 0;
-    const listed = wrongResults[file]?.length ?? 0;
-    if (count > listed) problems.push(`${file} warns of a wrong result; give the right one`);
-    if (count < listed) problems.push(`${file} warns of fewer wrong results; shorten the list`);
-  }
   return { checked: uses.length, problems };
 }

@@ -17,18 +17,10 @@ export const receivingWarnings: Readonly<Record<string, string>> = {
   'src/operator/batch/batch-session.ts': 'a Python step',
 };
 
-/**
- * A ratchet: the warnings that are not in the table, because they report a result that may be wrong or missing.
- * Each entry describes one call of `unlistedWarning`. It goes when that case gets the right result, a dead letter
- * or a refusal.
- */
-export const unlistedWarnings: Readonly<Record<string, readonly string[]>> = {};
-
 export interface WarningRules {
   /** The codes of the rows that src must use. */
   readonly codes: readonly string[];
   readonly receiving: readonly string[];
-  readonly unlisted: Readonly<Record<string, readonly string[]>>;
 }
 
 export function checkWarnings(src: readonly Source[], rules: WarningRules): Verdict {
@@ -38,10 +30,9 @@ export function checkWarnings(src: readonly Source[], rules: WarningRules): Verd
   const problems = [
     ...files.flatMap(bypassesIn),
     ...unusedRows(files, rules.codes),
-    ...otherCalls(files, 'receivedWarning', (path) => (rules.receiving.includes(path) ? 1 : 0)),
-    ...otherCalls(files, 'unlistedWarning', (path) => rules.unlisted[path]?.length ?? 0),
+    ...otherReceivers(files, rules.receiving),
   ];
-  for (const listed of [...rules.receiving, ...Object.keys(rules.unlisted)]) {
+  for (const listed of rules.receiving) {
     if (!files.some(({ path }) => path === listed))
       problems.push(`${listed} is gone; remove it from the list`);
   }
@@ -73,18 +64,14 @@ function unusedRows(files: readonly Source[], codes: readonly string[]): string[
     .map((code) => `${TABLE_FILE}: nothing uses ${code}`);
 }
 
-/** The files that use the function `name` more or less often than they are listed for. */
-function otherCalls(
-  files: readonly Source[],
-  name: string,
-  listedFor: (path: string) => number,
-): string[] {
-  const use = new RegExp(`\\b${name}\\b`, 'g');
+/** The files that use `receivedWarning` more or less often than they are listed for. */
+function otherReceivers(files: readonly Source[], receiving: readonly string[]): string[] {
   return files.flatMap(({ path, code }) => {
-    const count = code.replace(/^(?:import|export) \{[^}]*\}/gm, '').match(use)?.length ?? 0;
-    const listed = listedFor(path);
+    const body = code.replace(/^(?:import|export) \{[^}]*\}/gm, '');
+    const count = body.match(/\breceivedWarning\b/g)?.length ?? 0;
+    const listed = receiving.includes(path) ? 1 : 0;
     if (count === listed) return [];
     const remedy = count > listed ? `add a row to ${TABLE_FILE} instead` : 'shorten the list';
-    return `${path} has ${count} uses of ${name}, and is listed for ${listed}; ${remedy}`;
+    return `${path} has ${count} uses of receivedWarning, and is listed for ${listed}; ${remedy}`;
   });
 }
