@@ -162,7 +162,7 @@ export {
 } from './freshness.ts';
 export { type GapChoice, gapChoiceFileName, gapNote, readGapChoice } from './gaps.ts';
 export { isHeldBehindStage } from './held-queries.ts';
-export { type JobCode, nextCode } from './job-code.ts';
+export { nextCode } from './job-code.ts';
 export {
   checkJob,
   JOB_FILE_BYTES_MAX,
@@ -359,7 +359,6 @@ export {
   pluginSpec,
 } from './plugin-spec.ts';
 export {
-  formatPositional,
   formerPositionals,
   looksPositional,
   parsePositional,

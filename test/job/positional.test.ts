@@ -3,7 +3,6 @@ import fc from 'fast-check';
 import { parse } from 'shell-quote';
 import { type Fault, isFault } from '../../src/core/index.ts';
 import {
-  formatPositional,
   formerPositionals,
   joinShellWords,
   looksPositional,
@@ -11,6 +10,7 @@ import {
   parsePositional,
   splitShellWords,
 } from '../../src/job/index.ts';
+import { formatPositional } from '../../src/job/positional.ts';
 import { anyCharacter } from '../helpers/any-character.ts';
 import { anyPositional, anySpec } from './helpers/job-arbitraries.ts';
 
