@@ -31,6 +31,7 @@ class Step:
 
     kind = 'transform'
     allows_async = False
+    keeps_records = False  # its results have the columns and types of its records
 
     def __init__(self, fn: Callable[..., Any], stateful: bool = False) -> None:
         if not callable(fn):
@@ -54,6 +55,7 @@ class Step:
 
 class Filter(Step):
     kind = 'filter'
+    keeps_records = True
 
     def write(self, loop: Loop) -> None:
         loop.drop(f'if {loop.test(self.fn)}:', self.name)

@@ -115,7 +115,7 @@ export const compiledQuery = z.strictObject({
   changesOf: texts.optional(),
   /** Some of the deletions that it reads have passed a Python step. */
   hasChangesFromSteps: z.literal(true).optional(),
-  /** The database tables whose rows it reads through Python filters, and with `*`. */
+  /** The database tables whose rows it reads through concurrent Python filters, and with `*`. */
   copiedSources: texts.optional(),
   /** It has `functions=`, or calls a function of a file that it loads. */
   callsFunctions: z.literal(true).optional(),

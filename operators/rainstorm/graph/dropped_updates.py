@@ -20,6 +20,7 @@ from types import GeneratorType
 
 from .._steps import Batch, Filter, Spread, Transform
 from .._unfinished import ALWAYS_TRUE, UNAWAITED, finished
+from ..state.copies import copier
 from .calls import Calls
 from .nodes import Map
 
@@ -65,9 +66,7 @@ class DeletionRule:
             yield from self._calls_for_one(records[0], results)
             return
         if any(map(is_update, records)) and not (self._has_dropped or self._has_state):
-            from ..runtime.operator import copy_record
-
-            found = yield list(map(copy_record, records))
+            found = yield [copier(record)() for record in records]
             if len(found) == len(records):
                 results += found
                 return
@@ -139,6 +138,7 @@ class _Deleting:
     def __init__(self, step: Step, rule: DeletionRule) -> None:
         vars(self).update(vars(step))
         self.kind = step.kind
+        self.keeps_records = step.keeps_records
         self._step = step
         self._rule = rule
         self.fn: Callable[..., Any] = self._call

@@ -241,7 +241,7 @@ class Union(Node):
 
 def keeps_records(node: Node) -> bool:
     """Whether the node passes on its input records themselves."""
-    return isinstance(node.step, Filter) if isinstance(node, Map) else node.kind in ('timed', 'late', 'unique')
+    return node.step.keeps_records if isinstance(node, Map) else node.kind in ('timed', 'late', 'unique')
 
 
 def label_of(fn: Any, name: str | None) -> str:

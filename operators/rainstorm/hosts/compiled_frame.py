@@ -248,7 +248,7 @@ def _has_changes_from_steps(graph: Graph, node: Query, binding: Binding, head: H
 
 
 def _copied_sources(graph: Graph, node: Query) -> list[str]:
-    """The followed tables whose rows reach the query through filters, if it reads columns without naming them."""
+    """The database tables that reach the query through concurrent filters, if it reads columns that it does not name."""
     copied = []
     for table in node.tables:
         step = table.origin

@@ -36,7 +36,7 @@ testUnless(postgresMissing, '`*` lacks a generated column only by choice', async
   const job = new MirrorJob(t, server, 'crates');
   const copy = (select: string, table: string, file: string) =>
     `rainstorm.sql('SELECT ${select} FROM c', c=${table}, changes=['c'], keys={'c': 'id'}).to('${file}')`;
-  for (const steps of ['', 'changes.filter(lambda change: True)\n']) {
+  for (const steps of ['', 'changes.filter(bool)\n', 'changes.filter(bool, concurrency=2)\n']) {
     const { code, stderr } = await job.start(steps + copy('*', 'changes', 'all.jsonl')).ended;
     t.is(code, 1, stderr);
     t.regex(oneLine(stderr), /the generated columns \(twice\).*(EXCLUDE|generated=skip)/);
@@ -44,7 +44,7 @@ testUnless(postgresMissing, '`*` lacks a generated column only by choice', async
   t.deepEqual(await server.sql("SELECT FROM pg_publication_tables WHERE tablename = 'crates'"), []);
   const running = job.start(`${copy('* EXCLUDE (twice)', 'changes', 'all.jsonl')}
 skipping = rainstorm.changes(url('crates', '&generated=skip'), follow=True)
-skipping.filter(lambda change: True)
+skipping.filter(bool, concurrency=2)
 ${copy('*', 'skipping', 'some.jsonl')}
 rainstorm.changes(url('crates', '&generated=skip'), follow=True).to(url('crates_seen'), apply=True)`);
   await untilHolds(running, hasTable('crates_seen'));

@@ -56,7 +56,7 @@ export interface Downstream {
    * wider ones.
    */
   readonly heldColumns: readonly FieldTypes[];
-  /** A query reads the rows with `*` after filters, so it takes whatever columns they have. */
+  /** A query reads the rows with `*` after concurrent filters, so it takes whatever columns they have. */
   readonly isCopiedByQuery: boolean;
   /** The key by which each query finds an old row. It is empty if the query needs the whole row. */
   readonly queriedKeys: readonly (readonly string[])[];
