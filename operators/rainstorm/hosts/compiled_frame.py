@@ -248,7 +248,7 @@ def _has_changes_from_steps(graph: Graph, node: Query, binding: Binding, head: H
 
 
 def _copied_sources(graph: Graph, node: Query) -> list[str]:
-    """The database tables that reach the query through concurrent filters, if it reads columns that it does not name."""
+    """The database tables that reach the query through concurrent filters, if it reads unnamed columns."""
     copied = []
     for table in node.tables:
         step = table.origin
