@@ -1,11 +1,12 @@
 import test from 'ava';
 import { queryJob } from '../../src/cli/query-job.ts';
-import { unconvertedWarning } from '../../src/connectors/index.ts';
+import { mayMisreadThousands } from '../../src/connectors/index.ts';
+import { checkDeclaredNumbers } from '../../src/connectors/sql/unknown-numbers.ts';
 import { type JobSpec, sinkSpecs } from '../../src/job/index.ts';
 import { withSinkNumbers } from '../../src/job-manager/resolve/sink-numbers.ts';
 
-function warningsOfUnknownNumbers(spec: JobSpec): string[] {
-  return sinkSpecs(spec).flatMap((sink) => unconvertedWarning(spec, sink) ?? []);
+function mayMisread(spec: JobSpec): boolean {
+  return sinkSpecs(spec).some((sink) => mayMisreadThousands(spec, sink));
 }
 
 /** As release 1.0.0 stored it: the check of the table says nothing about numbers. */
@@ -20,19 +21,19 @@ function storedLoad(textColumns: string[], texts: string[] = []): JobSpec {
   } as JobSpec;
 }
 
-test('only a job of 1.0.0 warns that a table may parse its unconverted text', (t) => {
-  t.regex(warningsOfUnknownNumbers(storedLoad(['price'])).join(), /in Price; .* 1\.200 becomes/);
-  t.regex(warningsOfUnknownNumbers(storedLoad([], ['Fee'])).join(), /in Fee; /);
-  t.deepEqual(warningsOfUnknownNumbers(storedLoad(['name'])), []);
-  t.deepEqual(warningsOfUnknownNumbers(withSinkNumbers(storedLoad(['price']))), []);
+test('only a job of 1.0.0 may give a table unconverted text to parse', (t) => {
+  t.true(mayMisread(storedLoad(['price'])));
+  t.true(mayMisread(storedLoad([], ['Fee'])));
+  t.false(mayMisread(storedLoad(['name'])));
+  t.false(mayMisread(withSinkNumbers(storedLoad(['price']))));
 });
 
-test('such a job also warns if the types of its sink declare that text as a number', (t) => {
-  const job = storedLoad(['price']);
-  const warnings = (types: Record<string, string>): string[] => {
-    const sink = { ...job.sink, file: 'items/', connector: undefined, types };
-    return warningsOfUnknownNumbers({ ...job, sink } as JobSpec);
+test('such a job fails if its Parquet sink declares that text as a number', (t) => {
+  const job = { ...storedLoad(['price']), queries: undefined };
+  const check = (types: Record<string, string>) => () => {
+    const sink = { ...job.sink, file: 'items/', format: 'parquet', connector: undefined, types };
+    checkDeclaredNumbers(job as JobSpec, sink as JobSpec['sink']);
   };
-  t.regex(warnings({ price: 'double' }).join(), /if items\/ stores/);
-  t.deepEqual(warnings({ price: 'string', n: 'double' }), []);
+  t.throws(check({ price: 'double' }), { message: /'Price' would take 1\.200 for a fraction/ });
+  t.notThrows(check({ price: 'string', n: 'double' }));
 });

@@ -12,7 +12,6 @@ from ..formats.record import Record
 from ..state.copies import SCALARS, copier, is_immutable, snapshot_of
 from .chunk import ALONE, FOREVER, NEVER, TOGETHER, Chunk
 from .context import Failure, TooLateError
-from .stamps import shown_time
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -121,6 +120,8 @@ class Operator:
         newest = (self if side is None else self.upstream[side]).earlier_newest()
         if newest is None:
             return ''
+        from .stamps import shown_time
+
         time, file = newest
         step = self.context.graph.names[self.node]
         return (

@@ -34,6 +34,7 @@ def mirror_into(written: list[tuple[int, bytes]]) -> Mirror:
     vars(sink).update(context=context, key=['id'], write=lambda *lines: written.append(lines), _results=0)
     vars(sink).update(is_typed=True, has_controls=True, connectors={}, required=(), default_types='{"id": "int32"}')
     vars(sink).update(dict.fromkeys(('has_rows', 'keeps_infinity', 'is_forwarded', '_counts_texts'), False))
+    vars(sink).update(declared_only=None, reads_floats=False)
     vars(mirror).update(context=context, sink=sink, terms={'isTable': True})
     return mirror
 
