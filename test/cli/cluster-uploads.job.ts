@@ -172,6 +172,25 @@ test.serial('the copy of a followed job grows, and a local file cannot be follow
   t.is(place.text('live.txt'), 'ONE\nTWO\n');
 });
 
+test.serial('a run fails if another program takes the place of its local copy', async (t) => {
+  const place = new Place(t);
+  const taken = JSON.stringify(place.path('taken.txt'));
+  place.write('taking.txt', 'one\n');
+  place.write(
+    'taking.py',
+    `import pathlib, rainstorm
+rainstorm.lines().filter(lambda line: pathlib.Path(${taken}).write_text('mine')).run()
+`,
+  );
+  const { code, stderr } = await place.run(
+    there('run', 'taking.py', 'taking.txt', '-o', 'taken.txt'),
+  );
+  t.not(code, 0);
+  t.regex(oneLine(stderr), /taken\.txt.*another program has changed it/);
+  t.is(place.text('taken.txt'), 'mine');
+  await place.done(t, there('clean', 'taking', '--yes'));
+});
+
 test.serial('a followed job continues on stdout, but attach prints everything', async (t) => {
   const place = new Place(t);
   await store('counts.csv', 'n\n1\n');

@@ -3,6 +3,7 @@ import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from '
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { oneLine } from '../helpers/one-line.ts';
+import { until } from '../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
@@ -69,6 +70,9 @@ test('a followed job exits with 4 when it is suspended or stopped, and resumes w
     startRainstorm(t, [...RUN, '--follow', ...options], { cwd });
   const first = follow();
   await first.untilStderr(/dead-letter queue/);
+  const isListed = async () =>
+    /prices +running .* 2 failed records/.test((await call('jobs')).stdout);
+  await until(isListed, { what: 'the count in the list of jobs' });
   t.is((await first.kill('SIGTERM')).code, 4, first.stderr());
 
   const tolerant = follow('--max-dead-letters', '2');
@@ -152,4 +156,16 @@ test('verify exits with 1 for a job that has failed before the end of its input'
   const verified = await call('verify', 'prices');
   t.is(verified.code, 1, verified.stdout);
   t.regex(verified.stdout, /^INCOMPLETE/m);
+});
+
+test('verify and jobs count the records that a declared late has left out', async (t) => {
+  const { cwd, call } = shop(t);
+  const days = [4, 3, 2, 1].map((day) => `${day},2026-06-0${day} 10:00:00\n`);
+  writeFileSync(join(cwd, 'days.csv'), `id,ts\n${days.join('')}`);
+  const query = "SELECT id FROM timed('days.csv', 'ts', late := '0s')";
+  t.like(await call('sql', query, '--name', 'days'), { code: 0, stdout: '{"id":4}\n' });
+  t.regex((await call('jobs')).stdout, /3 dropped as late/);
+  const verified = await call('verify', 'days');
+  t.is(verified.code, 0, verified.stderr);
+  t.regex(verified.stdout, /^PROVED: .* exactly once, except for 3 late records \(/m);
 });

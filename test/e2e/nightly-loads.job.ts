@@ -283,3 +283,33 @@ test.serial('an archive gets each file once, and names all retyped columns', asy
   const { stdout } = await place.run(['sql', "SELECT id FROM 'ar.parquet/' ORDER BY id"]);
   t.is(stdout, '{"id":1}\n{"id":3}\n');
 });
+
+test.serial('timed() counts every row of an archive whose parts are out of order', async (t) => {
+  const place = new Place(t);
+  const archive = ['sql', "FROM 'in'", '--to', 'ar.parquet/?again=new-files'];
+  for (const [night, dates] of [
+    [3, 1, 3],
+    [2, 3, 1],
+  ].entries()) {
+    const rows = dates.map((date) => `2026-06-0${date} 10:00:00,1\n`);
+    place.write(`in/${night}.csv`, `ts,n\n${rows.join('')}`);
+    await place.done(t, archive);
+  }
+  place.write(
+    'daily.sql',
+    `SELECT day(window_start) AS day, count(*) AS n
+FROM tumble(timed('ar.parquet/', 'ts'), ts, INTERVAL '1 day') GROUP BY window_start`,
+  );
+  place.write(
+    'daily.py',
+    `import rainstorm
+rows = rainstorm.jsonl('ar.parquet/').timed('ts')
+rows.aggregate({'n': rainstorm.agg.count()}, every='1d')
+rows.transform(lambda window: {'day': int(window.start[8:10]), 'n': window.n}).run()
+`,
+  );
+  for (const kind of ['sql', 'py']) {
+    await place.done(t, ['run', `daily.${kind}`, '--name', kind, '-o', `${kind}.csv`]);
+    t.deepEqual(place.lines(`${kind}.csv`).toSorted(), ['1,2', '2,1', '3,3', 'day,n'], kind);
+  }
+});

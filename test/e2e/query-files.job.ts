@@ -1,9 +1,10 @@
 /** The engine reads logs, JSON documents and CSV dialects for a query as plain Python does. */
 import { execFileSync } from 'node:child_process';
-import { renameSync } from 'node:fs';
+import { appendFileSync, existsSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { oneLine } from '../helpers/one-line.ts';
+import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
 
 const ITEMS = Array.from({ length: 6000 }, (_, id) => ({ id, amount: 2 }));
@@ -108,6 +109,24 @@ test('a job whose log is gone fails, and resumes with --on-gap skip', async (t) 
   t.regex((await skipping.ended).stderr, /^gap: lines of .*app\.log may be missing after byte 4/m);
   t.regex((await place.run(['status'])).stdout, /1 gap skipped/);
   t.deepEqual(place.lines(), ['{"line":"one"}', '{"line":"two"}']);
+});
+
+test('a followed copy into an archive makes a row with a new field a dead letter', async (t) => {
+  const place = new Place(t);
+  const path = place.write('orders.jsonl', '{"id":1}\n');
+  const words = ['sql', "FROM 'orders.jsonl'", '--follow', '--name', 'q'];
+  const running = place.start([...words, '-o', 'ar/?roll.every=1s']);
+  t.teardown(() => running.interrupt());
+  const folder = place.path('ar');
+  const hasPart = () =>
+    existsSync(folder) && readdirSync(folder).some((name) => /^part/.test(name));
+  await until(hasPart, { what: 'the first part' });
+  appendFileSync(path, '{"id":2,"voucher":"SPRING"}\n{"id":3}\n');
+  await until(() => /dead-letter queue/.test(running.stderr()), { what: 'the dead letter' });
+  await place.doneWithLetters(t, ['stop', 'q']);
+  t.is((await running.ended).code, 4);
+  t.regex((await place.run(['dlq', 'show', 'q'])).stdout, /SPRING/);
+  t.is((await place.run(['sql', "FROM 'ar/' ORDER BY id"])).stdout, '{"id":1}\n{"id":3}\n');
 });
 
 test('the lines of a folder have the column filename', async (t) => {

@@ -112,6 +112,13 @@ class Running(unittest.TestCase):
         self.assertEqual(self.run_file('ints.py', given='1\nx\n').stdout, '1\n')
         self.run_file('ints.py', '--max-dead-letters=0', given='1\nx\n', code=4)
 
+    def test_a_followed_file_is_read_to_its_present_end_with_a_note(self):
+        self.write('app.log', 'one\ntwo\n')
+        self.write('tail.py', "import rainstorm\nrainstorm.lines('app.log', follow=True).run()\n")
+        ended = self.run_file('tail.py')
+        self.assertEqual(ended.stdout, 'one\ntwo\n')
+        self.assertIn('only to its present end; use `rainstorm run`', ended.stderr)
+
     def test_collect_and_to_csv_raise_after_they_have_made_the_other_results(self):
         self.write('in.txt', '1\nx\n')
         self.write('caught.py', """import rainstorm

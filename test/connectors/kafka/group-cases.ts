@@ -263,6 +263,47 @@ kafkaTest(
 );
 
 kafkaTest(
+  'a run that starts over does not replace scheduled totals by those of the messages that are left',
+  async (t, { client, url, place }) => {
+    await client.create('tallied', 1);
+    const sink = ['--name', 'tally', '-o', 'sqlite:shop.db/tally?keep=last&keyBy=shop'];
+    const tally = (options: string): string[] => [
+      'sql',
+      `SELECT 'a' AS shop, sum(id) AS n FROM '${url('tallied')}${options}' GROUP BY 1`,
+      ...sink,
+    ];
+    const total = async () => Number(await sqlite(place.path('shop.db'), 'SELECT n FROM tally'));
+    await produceIds(client, 'tallied', 30, 40);
+    await place.done(t, tally('?start=group&group=tally'));
+    await client.call('truncate', 'tallied', 0, 2);
+    await produceIds(client, 'tallied', 5);
+    const refused = await place.run(tally(''));
+    t.regex(
+      oneLine(refused.stderr),
+      /earlier runs have consumed messages.*running totals.*--restart/,
+    );
+    t.deepEqual([refused.code, await total()], [2, 70]);
+    await place.done(t, tally('?start=group&group=tally'));
+    t.is(await total(), 75);
+  },
+);
+
+kafkaTest('a window stays open between scheduled runs', async (t, { client, url, place }) => {
+  await client.create('stamped-days', 1);
+  const source = `timed('${url('stamped-days')}?start=group&group=stamped-days', 'ts')`;
+  const query = `SELECT count(*) AS n FROM tumble(${source}, ts, INTERVAL '1 day') GROUP BY window_start`;
+  for (const days of [[1], [1, 2]]) {
+    const values = days.map((day) => JSON.stringify({ ts: `2026-06-0${day}T10:00:00Z` }));
+    await client.produce(
+      'stamped-days',
+      values.map((value) => ({ value, partition: 0 })),
+    );
+    await place.done(t, ['sql', query, '--name', 'days', '-o', 'sqlite:shop.db/days?again=append']);
+  }
+  t.deepEqual((await sqlite(place.path('shop.db'), 'SELECT n FROM days')).map(Number), [2]);
+});
+
+kafkaTest(
   'a scheduled join of two topics keeps its state, and a table does not hide it',
   async (t, { client, url, place }) => {
     const from = (topic: string): string => `'${url(topic)}?start=group&group=${topic}'`;
@@ -312,6 +353,7 @@ kafkaTest('a second export does not replace the first', async (t, { client, url,
   const words = ['sql', `FROM '${url('exported')}?start=group&group=twice'`, '-o', 'ids.jsonl'];
   await produceIds(client, 'exported', 1);
   await place.done(t, words);
+  t.is((await place.run(words)).code, 2, 'nor does a run without messages empty it');
   await produceIds(client, 'exported', 2);
   t.regex((await place.run(words)).stderr, /ids\.jsonl has messages that an earlier run exported/);
   t.deepEqual(place.lines('ids.jsonl'), ['{"id":1}']);

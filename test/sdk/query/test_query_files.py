@@ -374,6 +374,11 @@ class Rows(unittest.TestCase):
         with self.assertRaisesRegex(ValueError, 'null_padding := true'):
             check_row(retried_row('{"a": "4", "b": null}', ('a', 'b')), is_quote_declared=False)
 
+    def test_a_cut_last_row_is_rejected(self):
+        rows, stderr = run('FROM FILE', 'a,b,c\n1,2,3\n4,5,6\n7,8')
+        self.assertEqual(rows, [(1, 2, 3), (4, 5, 6)])
+        self.assertIn('lacks 1 of the fields of its file', stderr)
+
     def test_a_stray_quote_rejects_its_row_with_any_delimiter(self):
         for delimiter in '\t,;':
             rows, stderr = run('SELECT id FROM FILE', self.TITLES.replace('\t', delimiter))
