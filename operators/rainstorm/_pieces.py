@@ -25,6 +25,7 @@ class Piece:
     """
 
     is_parsed = False  # the records of a JSON source are dictionaries instead of lines
+    has_invalid_text = False  # some records are not UTF-8, and must fail
     layout: dict[str, Any] = {}  # that of its batch, if it has one
 
     def __init__(self, origins: Sequence[Any], line_of: Callable[[int], int],

@@ -20,10 +20,12 @@ import {
   type JobWarning,
   jobWarningLine,
   readWarnings,
+  sinkSpecs,
   sinksOf,
 } from '../job/index.ts';
 import { firstDeadLetter } from '../job-manager/index.ts';
 import {
+  describeAbsentColumn,
   endedAtSavepoint,
   hadOnlyFailed,
   isResting,
@@ -126,7 +128,8 @@ export class Following {
         if (this.isOutdated(seen)) break;
         if (!isResting(seen.state)) {
           for (const warning of await this.#newWarnings(seen)) this.#view.note(warning);
-          if (isEndless) for (const warning of this.#newOutputWarnings()) this.#view.note(warning);
+          const notes = isEndless ? this.#newOutputWarnings(this.#absentColumnNotes(seen)) : [];
+          for (const note of notes) this.#view.note(note);
         }
         this.#reportOutages(seen);
         if (quiet) continue;
@@ -160,8 +163,24 @@ export class Following {
     this.#outages = outages;
   }
 
-  #newOutputWarnings(): string[] {
-    const fresh = this.outputWarnings().filter(({ topic }) => !this.#outputTopics.has(topic));
+  /** Only for tables and CSV archives. The encoders of other files have notes of their own. */
+  #absentColumnNotes({ absentColumns = [] }: JobView): OutputWarning[] {
+    const sinks = sinkSpecs(this.#options.spec).filter(
+      ({ connector, format }) => connector !== undefined && format !== 'parquet',
+    );
+    return absentColumns
+      .filter(({ sink }) => sinks.some(({ file }) => file === sink))
+      .map(describeAbsentColumn)
+      .map((topic) => ({
+        topic,
+        message: `${topic}; check its name in \`columns\``,
+        isNote: true,
+      }));
+  }
+
+  #newOutputWarnings(further: readonly OutputWarning[] = []): string[] {
+    const all = [...this.outputWarnings(), ...further];
+    const fresh = all.filter(({ topic }) => !this.#outputTopics.has(topic));
     for (const { topic } of fresh) this.#outputTopics.add(topic);
     return fresh
       .filter((each) => !this.#isHidden(each))

@@ -160,7 +160,7 @@ export const connectorFaults = {
   URL_PASSWORD: {
     domain: 'user',
     exit: 2,
-    says: 'the URL {url} contains a password, which would be stored with the job; remove it, and pass the secret in an environment variable or a file (see `rainstorm help connectors`){orEncode}',
+    says: 'the URL {url} contains a password, which would be stored with the job; remove it, and pass the secret in an environment variable or a file (see `rainstorm help connectors`){orSuffix}',
   },
   SECRET_MISSING: {
     domain: 'user',

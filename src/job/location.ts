@@ -59,15 +59,13 @@ export function urlScheme(text: string): string | null {
 export function refusePassword(text: string): void {
   if (urlScheme(text) === null) return;
   const url = withoutPassword(text);
-  if (url !== text) throw fault('URL_PASSWORD', { url, orEncode: encodingAdvice(url) });
+  if (url !== text) throw fault('URL_PASSWORD', { url, orSuffix: suffixAdvice(url) });
 }
 
-/** A server decodes an escaped letter in a parameter's name, so that is how a user declares a value harmless. */
-function encodingAdvice(masked: string): string {
-  const name = HTTP.test(masked) ? /[?&]([\w-]+)=\*{3}/.exec(masked)?.[1] : undefined;
-  if (name === undefined) return '';
-  const escaped = `${name.slice(0, -1)}%${Buffer.from(name.slice(-1)).toString('hex').toUpperCase()}`;
-  return `; if the value of ${name} is no secret, write that name as ${escaped}`;
+/** The parameter may be no secret, as in `?code=DE`, and `suffix` passes it either way. */
+function suffixAdvice(masked: string): string {
+  if (!HTTP.test(masked) || !masked.includes('=***')) return '';
+  return "; to send a parameter, even one that is no secret, set a variable to '?PARAMETER=VALUE&...', and write ?suffix.env=NAME instead";
 }
 
 /** `text` with `***` for what `refusePassword` would refuse in any of its URLs. */

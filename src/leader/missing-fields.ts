@@ -6,6 +6,7 @@
  * 3. Tasks count the missing fields of the tuples that they send, from the beginning of the job. An
  *    at-least-once task loses its counts with each attempt: after a second one, nothing is concluded.
  */
+import type { Counts } from '../control/index.ts';
 import { truncate } from '../core/index.ts';
 import {
   absentCount,
@@ -14,6 +15,7 @@ import {
   type FieldRef,
   isUpsert,
   type JobPlan,
+  type JobSink,
   NO_FIELD,
   senderTasks,
   sinksOf,
@@ -22,7 +24,9 @@ import {
   type TaskRef,
   tasksOf,
 } from '../job/index.ts';
+import { sumCounts } from './counts.ts';
 import type { JobTurn } from './job-turn.ts';
+import type { AbsentColumn, JobView, StageView } from './view-types.ts';
 
 /** The part of a job that is looked at. */
 type Job = Pick<JobTurn, 'plan' | 'taskRecord'>;
@@ -72,17 +76,36 @@ export function wrongFieldReason(
 export function absentColumnReason(job: Job): string | null {
   for (const output of sinksOf(job.plan)) {
     const tasks = tasksOf(job.plan, output.stage);
-    const results = sumOf(job, tasks, () => 'out');
-    if (results === 0 || forgets(job, tasks)) continue;
-    const isAbsent = (name: string): boolean =>
-      sumOf(job, tasks, () => absentCount(name)) === results;
-    const column = expectedColumns(output).find(isAbsent);
-    if (column === undefined) continue;
+    const counts = sumCounts(tasks.map((task) => job.taskRecord(task)?.done ?? {}));
+    const column = absentColumns(output, counts).at(0);
+    if (column === undefined || forgets(job, tasks)) continue;
     const { file, format } = output.sink;
     const declare = format === 'parquet' ? ', or list it in both `columns` and `types`' : '';
     return `no result for ${file === '-' ? 'stdout' : file} has the field '${column}'; correct that name in the sink, and start over with --restart; if the column may be empty, give the results that field as null${declare}`;
   }
   return null;
+}
+
+/** The same columns while the job runs, when a later result may still have them. */
+export function viewAbsentColumns(
+  plan: JobPlan,
+  stages: readonly StageView[],
+): Pick<JobView, 'absentColumns'> {
+  const absent = sinksOf(plan).flatMap((output) => {
+    const columns = absentColumns(output, stages[output.stage].counts);
+    return columns.map((column) => ({ sink: output.sink.file, column }));
+  });
+  return absent.length === 0 ? {} : { absentColumns: absent };
+}
+
+export function describeAbsentColumn({ sink, column }: AbsentColumn): string {
+  return `no result for ${sink === '-' ? 'stdout' : sink} so far has the field '${column}'`;
+}
+
+/** @param counts those of the stage that writes the sink */
+function absentColumns(output: JobSink, counts: Counts): string[] {
+  if (!counts.out) return [];
+  return expectedColumns(output).filter((name) => counts[absentCount(name)] === counts.out);
 }
 
 /** A sentence for each field that some inputs lack (1). */

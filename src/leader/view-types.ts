@@ -60,6 +60,13 @@ export interface UnfitNode {
   readonly cause: string;
 }
 
+/** A column that a sink names, and that no result has had. */
+export interface AbsentColumn {
+  /** Its file or URL. */
+  readonly sink: string;
+  readonly column: string;
+}
+
 export interface JobView extends LagView, ServerViews {
   readonly job: string;
   readonly name: string;
@@ -87,6 +94,8 @@ export interface JobView extends LagView, ServerViews {
   readonly retried?: number;
   /** The external systems that its tasks wait for, one message each; absent when there is none. */
   readonly outages?: readonly string[];
+  /** The job fails if its input ends with any of these; absent when there is none. */
+  readonly absentColumns?: readonly AbsentColumn[];
   /** The live nodes that cannot run some of its tasks; absent when there is none. */
   readonly unfitNodes?: readonly UnfitNode[];
   /** The lowest watermark of the stages that read its sources for event time. */

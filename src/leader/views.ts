@@ -29,7 +29,7 @@ import { sumCounts, taskCounts } from './counts.ts';
 import { type Gauge, meanShares } from './gauge.ts';
 import type { JobTurn } from './job-turn.ts';
 import { viewLag } from './lag.ts';
-import { missingFieldRemarks } from './missing-fields.ts';
+import { missingFieldRemarks, viewAbsentColumns } from './missing-fields.ts';
 import { operatorRemarks } from './operator-remarks.ts';
 import { holdersIn, tasksIn } from './rescale.ts';
 import { viewServerViews } from './server-views.ts';
@@ -90,6 +90,7 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
     ...(record.retried === 0 ? {} : { retried: record.retried }),
     ...(isActive && jobWatermark(run, stages)),
     ...(isActive && viewUnfitNodes(state, run)),
+    ...(isActive && viewAbsentColumns(run.plan, stages)),
     ...(isActive && viewLag(run)),
     ...(isActive && viewServerViews(run)),
     ...(run === undefined ? {} : viewLate(run, stages)),

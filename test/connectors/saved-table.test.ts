@@ -59,13 +59,17 @@ interface Change {
   readonly seesMore?: boolean;
   /** The position has no checksum of an unread file, as in 1.1.0. */
   readonly lacksHead?: boolean;
+  /** What the file has at first, instead of `OLD`. */
+  readonly old?: string;
+  /** Appended after the reader has resumed. */
+  readonly later?: string;
 }
 
 /** What is read after `OLD` has been replaced with `text`, or the code of the error. */
 async function outcome(
   t: ExecutionContext,
   source: SourceSpec,
-  { save, text, resumes, skipsGaps = false, read = 2, seesMore, lacksHead }: Change,
+  { save, text, resumes, skipsGaps = false, read = 2, seesMore, lacksHead, old, later }: Change,
 ): Promise<string> {
   const path = join(tmpDir(t), 'prices');
   const kernels = new KernelPool({ threads: 0, log: silentLog });
@@ -82,7 +86,7 @@ async function outcome(
     ...{ path, records, clock: systemClock, log: silentLog },
     skipsGaps: async () => skipsGaps,
   };
-  writeFileSync(path, OLD);
+  writeFileSync(path, old ?? OLD);
   let log = await FollowedLog.begin(options);
   t.teardown(() => log.close());
   if (read > 0) await log.take(0, read);
@@ -96,6 +100,7 @@ async function outcome(
     const place = structuredClone(log.place);
     const files = lacksHead ? place.files.map(({ head: _, ...file }) => file) : place.files;
     if (resumes) log = await FollowedLog.resume(options, { ...place, files });
+    if (later !== undefined) appendFileSync(path, later);
     const cut = await log.take(read, 100);
     return Buffer.from(cut?.text ?? []).toString();
   } catch (error) {
@@ -186,6 +191,20 @@ test('an unread file is recognized by its content', async (t) => {
     t.is(await outcome(t, LOG, { ...unread, save, text: OTHER }), OLD);
   for (const save of [inPlace, byRename, rotatedTwice])
     t.is(await outcome(t, LOG, { ...unread, save, text: OTHER }), 'SOURCE_LOG_GONE');
+});
+
+test('the copy of an empty file is recognized only while it is unchanged', async (t) => {
+  const copiedAfter =
+    (seconds: number): Save =>
+    (path, text) => {
+      const modified = statSync(path).mtimeMs / 1000 + seconds;
+      byRename(path, text);
+      utimesSync(path, modified, modified);
+    };
+  const empty = { old: '', text: '', later: OTHER, resumes: true, read: 0 };
+  t.is(await outcome(t, LOG, { ...empty, save: copiedAfter(0) }), OTHER);
+  t.is(await outcome(t, LOG, { ...empty, save: copiedAfter(1) }), 'SOURCE_LOG_GONE');
+  t.is(await outcome(t, LOG, { ...empty, save: copiedAfter(0), text: OLD }), 'SOURCE_LOG_GONE');
 });
 
 test('without a checksum, an unread file is gone only if no file can be its copy', async (t) => {

@@ -9,6 +9,7 @@ import {
 } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
+import { until } from '../helpers/poll.ts';
 import { holdSources } from './helpers/held-sources.ts';
 import { keepOpen } from './helpers/open-writer.ts';
 import { Place, range, same } from './helpers/place.ts';
@@ -213,4 +214,55 @@ test.serial('a link is followed to the file that it leads to next', async (t) =>
   second.interrupt();
   t.is((await second.ended).code, 0, second.stderr());
   t.deepEqual(place.lines(), ['one', 'two', 'three', 'four']);
+});
+
+test.serial('a running job names a listed column that no result has had', async (t) => {
+  const place = new Place(t);
+  const path = place.write('in.jsonl', '{"id": 1}\n');
+  place.write(
+    'load.py',
+    `import rainstorm
+rainstorm.jsonl('in.jsonl', follow=True).to('sqlite:out.db/t', columns=['id', 'note'])
+rainstorm.run()
+`,
+  );
+  const running = place.start(['run', 'load.py']);
+  const absent = "no result for sqlite:out.db/t so far has the field 'note'";
+  const status = async (): Promise<string> => (await place.run(['status', 'load'])).stdout;
+  await until(() => running.stderr().includes(absent), { what: 'the note' });
+  t.regex(await status(), new RegExp(`running .* ${absent}\n`));
+  appendFileSync(path, '{"id": 2, "note": "late"}\n');
+  await until(async () => /running .* -\n/.test(await status()), { what: 'a clean status' });
+  await place.done(t, ['stop', 'load']);
+  t.is((await running.ended).stderr.split(absent).length, 2, 'the note is printed once');
+});
+
+test.serial('an appended row in a code page is a dead letter for Python', async (t) => {
+  const place = new Place(t);
+  const sources = [
+    ['csv', "csv('0.in', follow=True)", 'k\n', '%\n'],
+    ['json', "jsonl('1.in', follow=True)", '', '{"k": "%"}\n'],
+    ['declared', "jsonl('2.in', follow=True, encoding='utf-8')", '', '{"k": "%"}\n'],
+    ['lines', "lines('3.in', follow=True)", '', '%\n'],
+  ];
+  const steps = sources.map(([name, source]) => `rainstorm.${source}.to('${name}.jsonl')\n`);
+  place.write('cities.py', `import rainstorm\n${steps.join('')}rainstorm.run()\n`);
+  for (const [i, [, , header, row]] of sources.entries())
+    place.write(`${i}.in`, header + row.replace('%', 'Bonn'));
+  const running = place.start(['run', 'cities.py']);
+  await place.untilLines(1, 'csv.jsonl');
+  for (const [i, [, , , row]] of sources.entries()) {
+    const text = row.replace('%', 'Köln') + row.replace('%', 'Ulm');
+    appendFileSync(place.path(`${i}.in`), text, 'latin1');
+  }
+  for (const [name, count] of Object.entries({ csv: 2, json: 2, declared: 3, lines: 3 }))
+    await place.untilLines(count, `${name}.jsonl`);
+  t.is((await place.run(['stop', 'cities'])).code, 4);
+  await running.ended;
+  for (const name of ['csv', 'json'])
+    t.deepEqual(place.lines(`${name}.jsonl`), ['{"k": "Bonn"}', '{"k": "Ulm"}']);
+  t.is(place.lines('declared.jsonl')[1], '{"k": "K\\udcf6ln"}');
+  t.is(place.lines('lines.jsonl').length, 3);
+  const { stdout } = await place.run(['dlq', 'ls', 'cities']);
+  t.is(stdout.match(/not valid UTF-8/g)?.length, 2);
 });

@@ -31,10 +31,9 @@ test('options and ordinary parameters with similar names are accepted', (t) => {
 });
 
 test('a refusal names the way to pass a value that is no secret', (t) => {
-  t.throws(() => refusePassword('https://api.example/rates?code=DE'), { message: /as cod%65/ });
-  const url = 'https://api.example/rates?cod%65=DE';
-  t.notThrows(() => refusePassword(url));
-  t.is(new URL(url).searchParams.get('code'), 'DE');
+  const url = 'https://api.example/rates';
+  t.throws(() => refusePassword(`${url}?code=DE`), { message: /no secret.*\?suffix\.env=NAME/ });
+  t.notThrows(() => refusePassword(`${url}?suffix.env=QUERY`));
   const settings = (text: string) => settingsOf({ args: undefined, env: [text] });
   t.throws(() => settings('SORT_KEY=id'), { message: /--env SORT_KEY:=VALUE/ });
   t.deepEqual(settings('SORT_KEY:=a=b'), { env: { SORT_KEY: 'a=b' }, envFrom: [] });

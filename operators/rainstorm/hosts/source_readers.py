@@ -32,19 +32,39 @@ def reader_of(records: dict[str, Any], source: Source | None) -> Read:
 
 
 class SourceReaders:
-    """The readers of a task's inputs. `formats` are those of the `open` frame."""
+    """The readers of a task's inputs. `opened` describes them as the `open` frame does."""
 
-    def __init__(self, formats: Sequence[dict[str, Any]], inputs: Sequence[Input], graph: Graph) -> None:
-        self._formats, self._inputs, self._graph = formats, inputs, graph
-        self.usual = [reader_of(form, one.source) for form, one in zip(formats, inputs)]
+    def __init__(self, opened: Sequence[dict[str, Any]], inputs: Sequence[Input], graph: Graph) -> None:
+        self._opened, self._inputs, self._graph = opened, inputs, graph
+        self.formats: list[dict[str, Any]] = [given.get('records', {'format': 'lines'}) for given in opened]
+        self.usual = [reader_of(form, one.source) for form, one in zip(self.formats, inputs)]
         self._latest: dict[int, LayoutReader] = {}
 
     def of_batch(self, head: dict[str, Any], data: bytes) -> tuple[dict[str, Any], Callable[[], Piece] | None]:
-        """The format of a batch, and what reads it if it has a layout or columns."""
+        """The format of a batch, and what reads it if it has a layout, columns or text that must be rejected."""
+        index = head.get('input', 0)
+        form, read = self._by_layout(head, data)
+        if not self._needs_utf8(head) or _is_utf8(data):
+            return form, read
+        piece = read() if read else self.usual[index](str(data, 'utf-8', 'surrogateescape'))
+        piece.has_invalid_text = True
+        # JSON lines could otherwise be relayed to a sink unread.
+        return {'format': 'records'} if form['format'] == 'lines' else form, lambda: piece
+
+    def _needs_utf8(self, head: dict[str, Any]) -> bool:
+        """Plain lines and the binary values of Parquet may have any bytes, and a query checks its rows itself."""
+        index = head.get('input', 0)
+        source = self._inputs[index].source
+        if source is None or not self._opened[index].get('assumesUtf8'):
+            return False
+        is_parquet = head.get('columnar', False) or 'types' in head.get('layout', ())
+        return source.form.kind in ('csv', 'jsonl') and not is_parquet and not self._is_only_queried(source)
+
+    def _by_layout(self, head: dict[str, Any], data: bytes) -> tuple[dict[str, Any], Callable[[], Piece] | None]:
         index, layout, is_columnar = head.get('input', 0), head.get('layout', {}), head.get('columnar', False)
         source = self._inputs[index].source
         if source is None or not (layout or is_columnar):
-            return self._formats[index], None
+            return self.formats[index], None
         reader = self._latest.get(index)
         if reader is None or reader.layout != layout:
             reader = self._latest[index] = LayoutReader(layout, source, self._is_only_queried(source))
@@ -56,6 +76,14 @@ class SourceReaders:
             self._is_only_queried(one) if one.is_hidden or one.kind == 'timed' else one.kind == 'sql'
             for one, _ in consumers
         )
+
+
+def _is_utf8(data: bytes) -> bool:
+    try:
+        str(data, 'utf-8')
+    except UnicodeDecodeError:
+        return False
+    return True
 
 
 class LayoutReader:

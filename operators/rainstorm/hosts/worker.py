@@ -158,9 +158,10 @@ class Worker(Answering):
         if is_current and store.is_logged and 'spill' in head:
             store.limit_memory(head['spill'])
             store.folder = head['spill']['folder']
-        formats = [(given or {}).get('records', {'format': 'lines'}) for given in head.get('inputs', [head])]
+        opened = [given or {} for given in head.get('inputs', [head])]
         self._unread = {index for index, given in enumerate(head.get('inputs', ())) if given is None}
-        self._readers = SourceReaders(formats, self.context.inputs, self.graph)
+        self._readers = SourceReaders(opened, self.context.inputs, self.graph)
+        formats = self._readers.formats
         self._delimiters = {index: form['delimiter'] for index, form in enumerate(formats) if 'delimiter' in form}
         self.watch = self.context.watch = Watch(fn for node in builder.part.nodes for fn in node.functions())
         self._guard = StateGuard(graph.user_steps(), self.watch)

@@ -137,9 +137,11 @@ class SourceChunk(Chunk):
         self.cursor, self._piece, self._size = piece.cursor, piece, size
         self._reads_lines = False
         self._records = piece.records
+        if piece.has_invalid_text:
+            self._records = map(self._valid_text, self._records)
         if dialect is not None and not piece.names:
             trusts_quotes = dialect.quote is not None or piece.is_parsed
-            self._records = map(_whole_row, piece.records, repeat(trusts_quotes))
+            self._records = map(_whole_row, self._records, repeat(trusts_quotes))
 
     def read(self) -> Iterator[Any]:
         records = self.cursor if self._reads_lines else self._records
@@ -153,6 +155,16 @@ class SourceChunk(Chunk):
 
     def record_of(self, item: Any) -> Any:
         return next(self._piece.made(iter((item,)))) if self._reads_lines else item
+
+    def _valid_text(self, record: Any) -> Any:
+        """Looks at the source's line or fields, because a parsed record may have a surrogate from an escape."""
+        written = self._piece.origins[self._piece.size - self.left() - 1]
+        try:
+            ''.join(map(str, written)).encode()
+        except UnicodeEncodeError:
+            problem = "the row has text that is not valid UTF-8; fix it, or set the file's encoding"
+            raise SourceValueError(problem, record) from None
+        return record
 
 
 def _whole_row(row: Any, trusts_quotes: bool) -> Any:

@@ -4,6 +4,7 @@ import type { Service } from '../../api/index.ts';
 import { humanCount, isFault, sleep, warning, warningLine } from '../../core/index.ts';
 import { readWarnings } from '../../job/index.ts';
 import {
+  describeAbsentColumn,
   describeStaleViews,
   describeUnfitNodes,
   describeWatermark,
@@ -77,7 +78,7 @@ function conditionOf(job: JobView): string | null {
 }
 
 function withMissingRecords(
-  { deadLetters, lost, gaps = [] }: ListedJob,
+  { deadLetters, lost, gaps = [], absentColumns = [] }: ListedJob,
   condition: string | null,
 ): string | null {
   const failed = `${humanCount(deadLetters)} failed ${deadLetters === 1 ? 'record' : 'records'}`;
@@ -86,6 +87,7 @@ function withMissingRecords(
     ...(deadLetters === 0 ? [] : [failed]),
     ...(lost === undefined ? [] : [`${humanCount(lost)} lost at the source`]),
     ...(gaps.length === 0 ? [] : [skipped]),
+    ...absentColumns.map(describeAbsentColumn),
     ...(condition === null ? [] : [condition]),
   ];
   return texts.length === 0 ? null : texts.join('; ');

@@ -234,8 +234,10 @@ export class LogSearch {
 function mayStillExist({ identity, head }: GenerationPlace, { live, rotated }: LogFiles): boolean {
   if ([live, ...rotated].some((file) => file?.inode === identity.inode)) return true;
   if (rotated.some(({ modifiedMs }) => modifiedMs > identity.modifiedMs)) return true;
-  // Any file would pass for the copy of one that is known to have been empty.
-  return head === undefined && live !== null && live.size >= identity.size;
+  if (live === null) return false;
+  if (head === undefined) return live.size >= identity.size;
+  // Only its time tells the copy of an empty file from a successor. The stored time may be from `afterTime`.
+  return live.size === 0 && afterTime(live) <= identity.modifiedMs;
 }
 
 /** A tool that gives a copy the time of its original may round that down, to milliseconds or to seconds. */

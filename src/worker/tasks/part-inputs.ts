@@ -176,7 +176,7 @@ function openedInput(
     const relayed = !bounded && isHeldBehindStage(spec) && { relayed: true as const };
     return { source, name, records: { format: 'lines' }, bounded, splits: false, ...relayed };
   }
-  const { file, splits, readBy, follow, recordsBefore, isReread } = spec.sources[from.index];
+  const { file, splits, readBy, follow, found, recordsBefore, isReread } = spec.sources[from.index];
   // A rebuilt query's input, or a followed table, begins with a snapshot of the existing rows. That
   // does not apply to a job that continues from an earlier position, or has dropped state.
   const beginsWithSnapshot = isReread === true || (follow && readBy !== undefined);
@@ -190,6 +190,7 @@ function openedInput(
     records: recordsFormat(plan, from.index),
     bounded: isBounded(from.index),
     splits: splits !== undefined && part.mode !== 'stateless',
+    ...(follow && found?.includes('encoding') && { assumesUtf8: true }),
     ...(hasSnapshot && stageOf(plan, stage).tasks === 1 && { snapshot: true }),
     ...(isAwaitedTable(spec, from.index, stage) && { awaited: true }),
   };
