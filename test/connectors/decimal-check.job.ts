@@ -20,6 +20,8 @@ import { jobOver } from '../records/read-source.ts';
 const UNCLEAR = { message: /^cannot tell what/ };
 /** More rows than the sample has. */
 const MANY = 2100;
+/** The source starts in the log's present file, without a gap for the one that was sampled. */
+const LATER_FILE = { began: undefined };
 
 type Row = Readonly<Record<string, string | null>>;
 
@@ -101,9 +103,9 @@ test('a followed file fails before it passes on a contradicting row', async (t) 
 test('a later file of a log contradicts the thousands of the first one', async (t) => {
   const { path, open } = await accept(t, 'p;v\n7;1.799\n', true);
   writeFileSync(path, 'p;v\n7;7\n7;none\n');
-  t.is((await rowsOf(await open())).length, 2);
+  t.is((await rowsOf(await open(null, LATER_FILE))).length, 2);
   appendFileSync(path, '7;1.75\n');
-  await t.throwsAsync(rowsOf(await open()), {
+  await t.throwsAsync(rowsOf(await open(null, LATER_FILE)), {
     code: 'FOLLOWED_DECIMALS_UNCLEAR',
     message: /'1\.799'/,
   });
@@ -114,7 +116,7 @@ test('a later file of a log is refused only if it is another kind of export', as
     const header = (row: string) => (row.includes(';') ? 'x;y;lat' : 'x,y,lat');
     const { path, open } = await accept(t, `${header(first)}\n${first}\n`, true);
     writeFileSync(path, `${header(later)}\n${later}\n`);
-    return rowsOf(await open(null, { delimiter: header(later)[1] }));
+    return rowsOf(await open(null, { ...LATER_FILE, delimiter: header(later)[1] }));
   };
   const [semicolons, quoted, points] = [
     '1,799;2,50;52.5',
