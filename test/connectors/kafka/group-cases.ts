@@ -307,17 +307,17 @@ kafkaTest(
   'a scheduled join of two topics keeps its state, and a table does not hide it',
   async (t, { client, url, place }) => {
     const from = (topic: string): string => `'${url(topic)}?start=group&group=${topic}'`;
-    await Promise.all(['sold', 'paid'].map((topic) => client.create(topic, 1)));
-    await produceIds(client, 'sold', 1, 2);
-    await produceIds(client, 'paid', 1);
-    const join = `SELECT id FROM ${from('sold')} JOIN ${from('paid')} USING (id)`;
+    await Promise.all(['join-left', 'join-right'].map((topic) => client.create(topic, 1)));
+    await produceIds(client, 'join-left', 1, 2);
+    await produceIds(client, 'join-right', 1);
+    const join = `SELECT id FROM ${from('join-left')} JOIN ${from('join-right')} USING (id)`;
     const sink = ['--name', 'paid', '-o', 'sqlite:shop.db/paid?again=append'];
     place.write('fixed.csv', 'id\n7\n');
     const beside = await place.run(['sql', `${join} UNION ALL FROM 'fixed.csv'`, ...sink]);
     t.regex(beside.stderr, /each run would add all of fixed\.csv/);
 
     await place.done(t, ['sql', join, ...sink]);
-    await produceIds(client, 'paid', 2);
+    await produceIds(client, 'join-right', 2);
     const elsewhere = await place.run(['sql', join, ...sink, '--data', 'other']);
     t.regex(elsewhere.stderr, /no earlier run of paid is known/);
     await place.done(t, ['sql', join, ...sink]);

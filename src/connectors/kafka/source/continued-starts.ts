@@ -9,7 +9,7 @@ import type { SourceSpec } from '../../../job/index.ts';
 import type { EarlierSource } from '../../capabilities/acknowledgements.ts';
 import type { CheckContext } from '../../connector.ts';
 import { type KafkaSourceOptions, parseUrl } from '../client/options.ts';
-import { Gaps } from './gaps.ts';
+import { gapsAtSubmission } from './gaps.ts';
 import { loadPosition } from './source-position.ts';
 import { type CheckedSource, groupOf, startsOf, withinEnds } from './start-offsets.ts';
 
@@ -25,9 +25,7 @@ export async function continuedStarts(
     parseUrl(url).topic === parseUrl(earlier.url).topic;
   if (options.start !== 'group' || !isSameSource) return checked;
 
-  const gaps = new Gaps(context, {
-    warn: async ({ message }) => context.note(message),
-  });
+  const gaps = gapsAtSubmission(context);
   const now = startsOf(context);
   const reached = new Map<string, readonly number[]>();
   for (const { name, id, offsets, isGone } of loadPosition(earlier, earlier.position).topics) {

@@ -4,8 +4,8 @@
  * No broker says where a deleted topic ended, and a message may have followed the last fetch. So a deletion is always a
  * gap. Where topics come and go by design, `onDelete` skips those gaps and no others.
  */
-import { gapNote } from '../../../job/index.ts';
-import type { ConnectorContext } from '../../connector.ts';
+import { gapNote, jobWarningLine, type SourceSpec } from '../../../job/index.ts';
+import type { CheckContext, ConnectorContext } from '../../connector.ts';
 import { failed, temporary } from '../../external/errors.ts';
 import type { SourceOptions } from '../../source.ts';
 import type { KafkaSourceOptions } from '../client/options.ts';
@@ -60,6 +60,11 @@ export class Gaps {
     log.warn('skipped a gap in a Kafka topic', { url, gap });
     await this.#warn?.(gapNote(`the job has skipped a gap in ${url}: ${gap}`));
   }
+}
+
+/** Before a job exists, the command itself reports a skipped gap. */
+export function gapsAtSubmission(context: CheckContext<KafkaSourceOptions, SourceSpec>): Gaps {
+  return new Gaps(context, { warn: async (gap) => context.note(jobWarningLine(gap)) });
 }
 
 function skipping(option: 'onGap' | 'onDelete'): string {

@@ -10,7 +10,7 @@ import { EARLIEST, groupOffsets, LATEST, listOffsets } from '../client/offsets.t
 import { type KafkaSourceOptions, parseUrl } from '../client/options.ts';
 import { DEFAULT_PROGRESS_TOPIC } from '../client/progress-topic.ts';
 import { isPattern, matcherOf } from '../client/topic-pattern.ts';
-import { Gaps } from './gaps.ts';
+import { gapsAtSubmission } from './gaps.ts';
 import { leaderEpochs } from './truncation.ts';
 
 interface CheckedTopic {
@@ -162,10 +162,9 @@ export async function withinEnds(
   context: Context,
   { name, starts, ends }: { name: string; starts: readonly number[]; ends: readonly number[] },
 ): Promise<number[]> {
-  const warn = async ({ message }: { message: string }) => context.note(message);
   for (const [index, start] of starts.entries()) {
     if (start <= ends[index]) continue;
-    await new Gaps(context, { warn }).pass(
+    await gapsAtSubmission(context).pass(
       `the job was to start at offset ${start} of partition ${index} of ${name}, which ends at ${ends[index]}`,
     );
   }
