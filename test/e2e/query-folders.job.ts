@@ -148,15 +148,18 @@ test.serial('a partition that is only copied keeps its text', async (t) => {
 test.serial('a partition with fractions is a number for a later query', async (t) => {
   const place = new Place(t);
   for (const rate of ['9.5', '10.25']) place.write(`fees/rate=${rate}/a.csv`, 'n\n1\n');
-  place.write(
-    'job.py',
-    `import rainstorm
+  for (const [i, step] of ['', 'copied.filter(lambda row: True)'].entries()) {
+    place.write(
+      `job${i}.py`,
+      `import rainstorm
 copied = rainstorm.sql("SELECT rate FROM 'fees'", name='copied')  # a name keeps the queries apart
+${step}
 rainstorm.sql('SELECT max(rate) AS rate FROM t', t=copied).run()
 `,
-  );
-  const { stdout, stderr } = await place.run(['run', 'job.py']);
-  t.is(stdout, '{"rate":10.25}\n', stderr);
+    );
+    const { stdout, stderr } = await place.run(['run', `job${i}.py`]);
+    t.is(stdout, '{"rate":10.25}\n', stderr);
+  }
 });
 
 test.serial('a Parquet file with rows must not lack a column of an earlier one', async (t) => {

@@ -92,9 +92,14 @@ class ResultReaders:
         return next((form for form in (CHANGES, ROWS, _UNKNOWN) if form in wanted), ROWS)
 
     def include_query(self) -> bool:
-        """Whether another query reads an output."""
-        outputs = self._outputs().values()
-        return any(isinstance(reader, Query) for output in outputs for reader, _ in self._graph.consumers[output])
+        """Whether another query reads an output, directly or through other steps."""
+        nodes = list(self._outputs().values())
+        for node in nodes:  # the loop appends to this list
+            readers = [reader for reader, _ in self._graph.consumers[node]]
+            if any(isinstance(reader, Query) for reader in readers):
+                return True
+            nodes += [reader for reader in readers if reader not in nodes]
+        return False
 
     def formats(self) -> list[str]:
         """For each output, TYPED if any of its sinks has typed columns, 'csv' if all write that, and otherwise ''."""
