@@ -120,7 +120,7 @@ export const connectorFaults = {
   LOAD_HISTORY_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: '{url} has rows, but no earlier run of {name} is known here, so input could be loaded a second time, or totals, joins and windows could lack the earlier input; use the folder, --data and --name of the earlier runs, or pass --restart once if none of the input is loaded yet',
+    says: '{url} has rows, but no earlier run of {name} is known here, so input could be loaded a second time, or totals, joins and windows could lack the earlier input; use the folder, --data and --name of the earlier runs, or pass --restart once if none of the input is loaded yet, or if a followed job may start from the input that is left',
   },
   LOAD_INCOMPLETE: {
     domain: 'user',

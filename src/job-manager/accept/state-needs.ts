@@ -14,15 +14,13 @@ import { type Fault, fault, isFault } from '../../core/index.ts';
 import { isPipe, isUpsert, type JobSpec, sinkSpecs, sinksOf, withSinks } from '../../job/index.ts';
 import type { ResolvedJob } from '../resolve/passes.ts';
 import { type OpenedJob, type ResolveJobOptions, resolveJob } from '../resolve/resolve-job.ts';
-import { changingQueryOf } from '../runs/row-holders.ts';
+import { accumulatingOperators, changingQueryOf } from '../runs/row-holders.ts';
 import type { InspectedStream } from '../streams/describe-job.ts';
 import { withLookupTables } from '../streams/lookup-tables.ts';
 import { oneTask } from '../streams/part-settings.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 
 export const STATEFUL_STEPS = ['aggregate', 'join', 'process', 'unique'];
-/** The rule of the operator that holds the table of `lookup()`. */
-const VERSIONED_TABLE = 'keeps the rows of its latest version';
 const LOOKUP_ADVICE = 'to read a table whole in each run, join it with lookup()';
 
 /** A step of a Python file, an operator of a query, or a stage of another protocol. */
@@ -85,10 +83,10 @@ function statefulParts(spec: JobSpec, { written, streams }: OpenedJob): Stateful
     });
   const operators = (spec.queries ?? []).flatMap(({ step, plan, mayChange }): Stateful[] => {
     if (plan === null) return mayChange ? [{ step, kind: 'other' }] : [];
-    return plan.operators
-      .filter(({ name, state }) => state !== 'none' && name !== 'limit')
-      .filter(({ name, rule }) => !name.endsWith('join') && rule !== VERSIONED_TABLE)
-      .map(({ name }) => ({ step, kind: name === 'aggregate' ? 'total' : 'other' }));
+    return accumulatingOperators(plan).map(({ name }) => ({
+      step,
+      kind: name === 'aggregate' ? 'total' : 'other',
+    }));
   });
   return [...stages, ...steps, ...operators];
 }

@@ -8,7 +8,8 @@
  * 3. `again: new-files` never adds a file to a table or an archive twice. A run is refused if it would read a file that
  *    is loaded, or that a discarded run may have loaded in part. Any other URL gets such a file with `--overwrite`.
  * 4. Without a previous run, the rows of a table may be those of a lost history, so `again: new-files` needs `--restart`.
- *    So does a scheduled run that keeps state. Without state, a consumer group's own offsets are all that a run needs.
+ *    So does a scheduled run that keeps state, and a followed job with state that upserts. Without state, a consumer
+ *    group's own offsets are all that a run needs.
  */
 import { type Fault, fault, isFault } from '../../core/index.ts';
 import {
@@ -25,6 +26,7 @@ import {
 } from '../../job/index.ts';
 import { hadOnlyFailed } from '../../leader/index.ts';
 import {
+  accumulatingOperators,
   dependsOnEarlierRows,
   findingsOf,
   isAppendedTo,
@@ -111,6 +113,24 @@ function hasState(spec: JobSpec): boolean {
   );
 }
 
+/** Whether a result may depend on earlier records of followed input. A job reads the tables that it joins again. */
+function hasFollowedState(spec: JobSpec): boolean {
+  const { sources, stages, queries = [] } = spec;
+  const lookups = lookedUpSources(spec);
+  const followed = sources.filter(
+    ({ follow, reload }, index) => follow && reload === undefined && !lookups.includes(index),
+  );
+  if (followed.length !== 1) return followed.length > 1 && hasState(spec);
+  const steps = stages.flatMap(({ part }) => part?.details ?? []);
+  return (
+    queries.some(({ plan, mayChange }) =>
+      plan ? accumulatingOperators(plan).length > 0 : mayChange,
+    ) ||
+    steps.some(({ kind }) => kind !== 'join' && ACCUMULATING_KINDS.includes(kind)) ||
+    stages.some(({ type, part }) => part === undefined && type === 'aggregate')
+  );
+}
+
 function keepsResults({ plan, index, sink, isDelivered }: Target, previous: PreviousRun): boolean {
   if (sink.connector !== undefined) return isDelivered;
   return hasEnded(previous) && plan.destinations[index].earlier.kind === 'append';
@@ -157,9 +177,14 @@ function obstacleInLoad(target: Target, previous: PreviousRun): Fault | null {
 
 /** (4) */
 function obstaclesWithoutHistory(spec: JobSpec): Fault[] {
+  const needsHistory = (sink: SinkSpec): boolean => {
+    if (keepsState(spec)) return true;
+    if (!isUpsert(sink)) return readsNewFiles(spec);
+    // `replaced-rows.ts` judges a sink that owns its rows.
+    return isTable(sink) && !ownsRows(sink) && !isAppendedTo(sink) && hasFollowedState(spec);
+  };
   return sinkSpecs(spec)
-    .filter((sink) => keepsState(spec) || (readsNewFiles(spec) && !isUpsert(sink)))
-    .filter((sink) => findingsOf(sink).hasRows)
+    .filter((sink) => findingsOf(sink).hasRows && needsHistory(sink))
     .map(({ file }) => fault('LOAD_HISTORY_UNKNOWN', { name: spec.name, url: file }));
 }
 

@@ -27,6 +27,18 @@ import {
 /** Steps that pass on the records of their inputs, without any function that makes a row. */
 const NEUTRAL_KINDS = ['sql', 'timed', 'union', 'late'];
 
+/** The rule of the operator that holds the table of `lookup()`. */
+const VERSIONED_TABLE = 'keeps the rows of its latest version';
+
+type QueryPlan = NonNullable<StoredQuery['plan']>;
+
+/** The operators whose results depend on earlier rows, apart from joins and their tables. */
+export function accumulatingOperators({ operators }: QueryPlan): QueryPlan['operators'] {
+  return operators
+    .filter(({ name, state }) => state !== 'none' && name !== 'limit')
+    .filter(({ name, rule }) => !name.endsWith('join') && rule !== VERSIONED_TABLE);
+}
+
 /** Whether anything but queries makes the job's results. An edited query is judged by its plan instead. */
 export function hasSteps(spec: JobSpec): boolean {
   const plainKinds = [...NEUTRAL_KINDS, 'source', 'output', 'sink'];
