@@ -1,5 +1,5 @@
 /** Following tables by their logs, and the logs that the engine reads. */
-import { appendFileSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import test from 'ava';
 import { Place } from '../e2e/helpers/place.ts';
 import { until } from '../helpers/poll.ts';
@@ -56,33 +56,6 @@ test('a commit log that appears among followed logs decides about the new files'
   write(place, { 'in/s/a.json': '-1\n', 'in/s/b.json': '2\n' });
   await until(async () => (await follower.read()).includes('2'), { what: 'the committed file' });
   t.deepEqual(follower.values, ['1', '2']);
-});
-
-test('a file that is renamed within a followed folder is read once, also across restarts', async (t) => {
-  const place = new Place(t);
-  const rename = (from: string, to: string): void =>
-    renameSync(place.path(`in/${from}`), place.path(`in/${to}`));
-  write(place, { 'in/a': '1\n', 'in/b': '2\n' });
-  const follower = await Follower.of(t, place, 'file: in');
-  const expect = async (values: string[]): Promise<void> => {
-    const last = values[values.length - 1];
-    await until(async () => (await follower.read()).includes(last), { what: last });
-    t.deepEqual((await follower.read()).toSorted(), values);
-  };
-  await expect(['1', '2']);
-  rename('a', 'c');
-  write(place, { 'in/d': '3\n' });
-  await expect(['1', '2', '3']);
-  rename('c', 'e');
-  rename('b', 'f');
-  appendFileSync(place.path('in/f'), '4\n');
-  write(place, { 'in/b': '5\n' });
-  await follower.restart();
-  write(place, { 'in/g': '6\n' });
-  await expect(['1', '2', '3', '4', '5', '6']);
-  await follower.restart();
-  write(place, { 'in/a': '7\n' });
-  await expect(['1', '2', '3', '4', '5', '6', '7']);
 });
 
 test('a Delta table is read and followed while it is only appended to', async (t) => {

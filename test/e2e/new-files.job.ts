@@ -42,6 +42,17 @@ test.serial(
   },
 );
 
+test.serial('a file continues the abandoned upload that it begins with', async (t) => {
+  const place = new Place(t);
+  const words = place.job({ sources: ['in'], stages: [same], sink });
+  place.write('in/a.log.part', 'a0\n');
+  await place.done(t, words);
+  place.write('in/a.log', 'a0\na1\n');
+  rmSync(place.path('in/a.log.part'));
+  await place.done(t, words);
+  t.deepEqual(place.lines(), ['a0', 'a1']);
+});
+
 test.serial('a partial line waits for its writer, and is refused if it grows later', async (t) => {
   const place = new Place(t);
   const words = place.job({ sources: ['in'], stages: [same], sink });

@@ -8,6 +8,8 @@ import { isAbsent } from './log-folder.ts';
 const HEAD_BYTES = 1024;
 /** Enough of a compressed file to get its head. A block of zstd is decoded only when it is whole. */
 const COMPRESSED_BYTES = 256 * 1024;
+/** How much text is compared to tell a compressed copy from another file with the same header. */
+const COMPARED_BYTES = 64 * 1024;
 
 /** Undefined if the file is gone. @throws SOURCE_UNREADABLE */
 export async function headOf(path: string): Promise<FileHead | undefined> {
@@ -26,6 +28,21 @@ export async function hasHead(path: string, head: FileHead): Promise<boolean> {
   return codec !== 'none' && matches(await decompressedHead(path, codec, start));
 }
 
+/**
+ * Whether the text that the compressed file at `path` has so far agrees with the start of `original`. False if that is gone.
+ * @throws SOURCE_UNREADABLE
+ */
+export async function isCompressedCopy(path: string, original: string): Promise<boolean> {
+  const text = await firstBytes(original, COMPARED_BYTES);
+  if (text === null) return false;
+  const start = await firstBytes(path, COMPRESSED_BYTES);
+  const codec = start && compressionOf(start, false);
+  if (start === null || codec === null) return true; // nothing contradicts it yet
+  if (codec === 'none') return false;
+  const head = await decompressedHead(path, codec, start, COMPARED_BYTES);
+  return head.subarray(0, COMPARED_BYTES).equals(text.subarray(0, head.length));
+}
+
 async function firstBytes(path: string, most: number): Promise<Uint8Array | null> {
   try {
     const file = await open(path, 'r');
@@ -38,12 +55,17 @@ async function firstBytes(path: string, most: number): Promise<Uint8Array | null
   }
 }
 
-async function decompressedHead(path: string, codec: Codec, start: Uint8Array): Promise<Buffer> {
+async function decompressedHead(
+  path: string,
+  codec: Codec,
+  start: Uint8Array,
+  bytes = HEAD_BYTES,
+): Promise<Buffer> {
   const decompressor = new Decompressor(codec, path);
   let head = Buffer.alloc(0);
   try {
     decompressor.push(start);
-    while (head.length < HEAD_BYTES) {
+    while (head.length < bytes) {
       const piece = await decompressor.take();
       if (piece === null) break;
       head = Buffer.concat([head, piece]);

@@ -1,7 +1,9 @@
 import { basename, dirname, join } from 'node:path';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { JobSpec, SourceSpec } from '../../job/index.ts';
-import { logNamesOf } from '../files/rotated-names.ts';
+import { isCompressedCopy } from '../files/file-head.ts';
+import { isCompressedName, logNamesOf, withoutCompressionSuffix } from '../files/rotated-names.ts';
+import { fileLocation } from '../locations.ts';
 import { findFiles, inNaturalOrder } from './list-files.ts';
 
 /** The log among `names`, or known as one, that `name` is a rotated file of: `app.log` for `app.log.1`. */
@@ -19,6 +21,29 @@ export function possibleLogsOf(name: string): readonly string[] {
 export function allLogsOf(name: string): readonly string[] {
   const { behind, inside } = logNamesOf(basename(name));
   return [...behind, ...inside].map((log) => besides(name, log));
+}
+
+/** The name that a file may have once it is complete: `a.csv` for `a.csv.part`. */
+export function withoutExtension(name: string): string {
+  return name.replace(/\.[a-z]+$/i, '');
+}
+
+/** Whether `name` may continue the file `earlier`, as `a.csv.gz` does `a.csv`, and `a.csv` does `a.csv.part`. */
+export function mayContinue(name: string, earlier: string): boolean {
+  if (earlier.startsWith(name)) return withoutExtension(earlier) === name;
+  return name.startsWith(earlier) && withoutCompressionSuffix(name) === earlier;
+}
+
+/** Whether `name` is a compressed copy, possibly unfinished, of a local file among `names` that is still there. */
+export async function isBesideOriginal(
+  spec: JobSpec,
+  name: string,
+  names: ReadonlySet<string>,
+): Promise<boolean> {
+  const location = fileLocation(spec, name);
+  const hasOriginal = isCompressedName(name) && names.has(withoutCompressionSuffix(name));
+  if (!hasOriginal || location.kind !== 'local') return false;
+  return isCompressedCopy(location.path, withoutCompressionSuffix(location.path));
 }
 
 /** The files that are there now. */

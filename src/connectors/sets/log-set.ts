@@ -39,7 +39,7 @@ import {
   type LogPlace,
   type LogSetPosition,
 } from './log-list.ts';
-import { namesNow, possibleLogsOf, rotatedFrom } from './log-names.ts';
+import { isBesideOriginal, namesNow, possibleLogsOf, rotatedFrom } from './log-names.ts';
 import { beginningAfter, findRenames, type LookedLog } from './renamed-logs.ts';
 
 /** Idle logs are closed when more than this many logs are open. */
@@ -445,6 +445,8 @@ export class LogSet implements Source {
     const earlier = { logs: this.#tables, known: this.#list.logs.map(({ name }) => name) };
     const lines: LogLine[] = [];
     for (const name of await tableFiles(plan.spec, source, unknown, fs, earlier)) {
+      // It takes over the place in its original once that is gone (`renamed-logs.ts`).
+      if (await isBesideOriginal(plan.spec, name, all)) continue;
       const isRotated = await this.#isRotated(name);
       if (isRotated !== null) lines.push(isRotated ? { name, isRotated } : { name });
     }

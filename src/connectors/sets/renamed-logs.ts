@@ -1,6 +1,7 @@
 /**
  * Recognizes a file that was renamed within a followed folder, so that its records are not read twice. The log of
- * its new name takes over the place in it, and the log of its old name waits for another file.
+ * its new name takes over the place in it, and the log of its old name waits for another file. So it is for
+ * `a.csv.gz` after `a.csv`, and for `a.csv` after an abandoned `a.csv.part`, if they begin with what was read.
  *
  * Both changes are ordinary lines of the list. If a crash undoes them (L2 of `log-list.ts`), the new log has no place
  * again, and the next attempt repeats the search.
@@ -8,9 +9,11 @@
 import { type FollowedPosition, FollowedSource } from '../files/followed-source.ts';
 import type { LogFile } from '../files/log-folder.ts';
 import type { GenerationPlace } from '../files/log-generation.ts';
+import { withoutCompressionSuffix } from '../files/rotated-names.ts';
 import type { SourceOptions } from '../source.ts';
 import { NO_FILE } from '../source-input.ts';
 import type { ListedLog } from './log-list.ts';
+import { withoutExtension } from './log-names.ts';
 
 /** A log with its newest place, and the file that is now at its path. */
 export interface LookedLog {
@@ -26,6 +29,12 @@ export interface Rename {
   readonly to: LookedLog;
 }
 
+/** A file that has been read from, and is no longer at the path of its log. */
+interface LeftFile {
+  readonly log: ListedLog;
+  readonly read: GenerationPlace;
+}
+
 /** The position of a log whose files are read if they were modified after `modifiedMs`. */
 export function beginningAfter(modifiedMs: number): FollowedPosition {
   return { identity: { ...NO_FILE, modifiedMs }, offset: 0, crc: 0 };
@@ -37,27 +46,41 @@ export async function* findRenames(
   all: readonly LookedLog[],
   options: SourceOptions,
 ): AsyncGenerator<Rename> {
-  const left = new Map<number, { readonly log: ListedLog; readonly read: GenerationPlace }>();
-  const looked = new Map<ListedLog, LookedLog>();
-  for (const each of all) {
-    for (const read of placesIn(each.place)) {
-      const { inode } = read.identity;
-      if (read.offset === 0 || inode === each.file?.inode) continue;
-      left.set(inode, { log: each.log, read });
-      looked.set(each.log, each);
+  const left = all.flatMap(leftFiles);
+  const byInode = Map.groupBy(left, ({ read }) => read.identity.inode);
+  const byName = Map.groupBy(left, ({ log }) => log.name);
+  const byFinalName = Map.groupBy(left, ({ log }) => withoutExtension(log.name));
+  const looked = new Map(all.map((each) => [each.log, each]));
+  const taken = new Set<LeftFile>();
+  for (const to of unread) {
+    const { log, file } = to;
+    if (file === null) continue;
+    const named = [byName.get(withoutCompressionSuffix(log.name)), byFinalName.get(log.name)]
+      .flatMap((files) => files ?? [])
+      .filter((each) => each.log !== log);
+    for (const match of [...named, ...(byInode.get(file.inode) ?? [])]) {
+      const old = looked.get(match.log);
+      if (taken.has(match) || !old?.place) continue;
+      // Only the content is proof: a name or the inode of a deleted file may have been used again.
+      if (!(await FollowedSource.hasRead(file.path, options, match.read))) continue;
+      const from = { ...old, place: without(old.place, match.read, file) };
+      looked.set(old.log, from);
+      taken.add(match);
+      yield { from, to: { ...to, place: movedTo(file, match.read) } };
+      break;
     }
   }
-  for (const to of unread) {
-    const match = to.file === null ? undefined : left.get(to.file.inode);
-    const old = match && looked.get(match.log);
-    if (!to.file || !match || !old?.place) continue;
-    // The inode of a deleted file may have been used again.
-    if (!(await FollowedSource.hasRead(to.file.path, options, match.read))) continue;
-    const from = { ...old, place: without(old.place, to.file) };
-    looked.set(old.log, from);
-    left.delete(to.file.inode);
-    yield { from, to: { ...to, place: match.read } };
-  }
+}
+
+function leftFiles({ log, place, file }: LookedLog): LeftFile[] {
+  return placesIn(place)
+    .filter(({ offset, identity }) => offset > 0 && identity.inode !== file?.inode)
+    .map((read) => ({ log, read }));
+}
+
+function movedTo({ inode, size, modifiedMs }: LogFile, read: GenerationPlace): GenerationPlace {
+  if (inode === read.identity.inode) return read;
+  return { ...read, identity: { inode, size, modifiedMs } };
 }
 
 function placesIn(position: FollowedPosition | null): GenerationPlace[] {
@@ -66,7 +89,11 @@ function placesIn(position: FollowedPosition | null): GenerationPlace[] {
   return [...former, newest];
 }
 
-function without(position: FollowedPosition, { inode, modifiedMs }: LogFile): FollowedPosition {
+function without(
+  position: FollowedPosition,
+  { identity: { inode } }: GenerationPlace,
+  { modifiedMs }: LogFile,
+): FollowedPosition {
   const { bytesBefore, crcBefore } = position;
   const kept = placesIn(position).filter(({ identity }) => identity.inode !== inode);
   if (position.identity.inode === inode) kept.push(beginningAfter(modifiedMs));

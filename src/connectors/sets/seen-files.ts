@@ -14,7 +14,7 @@ import { decompressedText } from '../text/decompressed-text.ts';
 import type { SourceText } from '../text/source-text.ts';
 import type { Beginning } from '../text/text-source.ts';
 import { jsonLines, readJsonLines } from './json-lines.ts';
-import { allLogsOf } from './log-names.ts';
+import { allLogsOf, mayContinue } from './log-names.ts';
 
 /**
  * A file may be a known one that has grown if this many of their first bytes agree, whatever its
@@ -119,7 +119,8 @@ export class SeenFiles {
     // The known files that this one may have grown from. It is hashed up to the length of each.
     const candidates = this.#files.filter((file) => {
       const isSameFile = inode !== HYDFS_INODE && file.identity.inode === inode;
-      const isSameLog = file.name === name || rotatedFrom.has(file.name);
+      const isSameLog =
+        file.name === name || rotatedFrom.has(file.name) || mayContinue(name, file.name);
       const isAlike = file.length >= HEAD_BYTES && file.head === start;
       return file.length > 0 && (isSameFile || isSameLog || isAlike);
     });
