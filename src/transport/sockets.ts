@@ -29,7 +29,7 @@ export interface SocketFactory {
 }
 
 const UNANSWERED =
-  'it closed the connection without answering: it has too many connections, is not a RainStorm node, or requires --key-file';
+  'it closed the connection without answering: it has too many connections, is not a RainStorm node, or requires its cluster key, from --key-file or ~/.config/rainstorm/cluster.key';
 
 /** Plain sockets, for connections within this machine. */
 export const plainSockets: SocketFactory = {

@@ -2,6 +2,7 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
@@ -18,5 +19,5 @@ test("a node creates a key, which its owner's commands find and another user lac
   t.true(own.stdout.includes(address), own.stderr);
   const { code, stdout, stderr } = await rainstorm(t, members, as(visitor));
   t.deepEqual([code, stdout], [3, '']);
-  t.regex(stderr, /--key-file/);
+  t.regex(oneLine(stderr), /--key-file or ~\/\.config\/rainstorm\/cluster\.key/);
 });

@@ -145,7 +145,12 @@ test('one who dials is told a wrong key from what is no RainStorm node', async (
     new TcpTransport({ identity: nearId, clock: steadyClock, secure });
   const cases: readonly (readonly [SocketFactory, string, string, RegExp])[] = [
     [wrongKey(), door.address, 'KEY_WRONG', /^wrong key: .* does not accept the key [0-9a-f]{16};/],
-    [plainSockets, door.address, 'PEER_UNREACHABLE', /without answering: .* requires --key-file\)/],
+    [
+      plainSockets,
+      door.address,
+      'PEER_UNREACHABLE',
+      /without answering: .* requires its cluster key/,
+    ],
     [keyed(), plainDoor.address, 'PEER_UNREACHABLE', /without answering: .* has no cluster key\)/],
     [keyed(), impostor, 'PEER_FOREIGN', /is not a compatible RainStorm node/],
     [keyed(), talker, 'PEER_FOREIGN', /wrong version number/],

@@ -97,6 +97,7 @@ async function awaitEnd(
       `Draining ${view.name}: finishing the records that it has already read\n`,
     );
   }
+  if (view.state === 'failed' && mode === 'drain') await explainKeptSources(service, view, io);
   const sources = view.state === 'stopping' ? (await service.spec(view.job)).sources : [];
   const followed = sources.find(({ follow, isRemoved }) => follow && !isRemoved);
   if (followed !== undefined) {
@@ -131,6 +132,16 @@ async function awaitEnd(
   await service.completeExport(view.job);
   if (service.continuations.of(view.job).length > 0) await runAfterHere(service, view, io);
   return view;
+}
+
+/** A failed job has nothing to drain, and a forgotten replication slot can fill its server's disk. */
+async function explainKeptSources(service: Service, view: JobView, io: Io): Promise<void> {
+  const { sources } = await service.spec(view.job);
+  if (!sources.some(({ follow, connector }) => follow && connector)) return;
+  await write(
+    io.stderr,
+    `A failed job can resume, so it keeps what it holds at its sources, such as a replication slot; \`rainstorm stop ${view.name} --now\` releases that\n`,
+  );
 }
 
 export const stopCommand: Command = {

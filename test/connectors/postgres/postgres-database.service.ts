@@ -126,6 +126,8 @@ testUnless(postgresMissing, 'a query fails rather than lose a new column', async
   t.is(code, 1);
   t.regex(oneLine(stderr), /would lack the field name, .* has gained; .*--restart/);
   t.notRegex(place.text('out.jsonl'), /"id":3/);
+  t.regex(oneLine((await place.run(['stop', 'pets'])).stderr), /slot; `rainstorm stop pets --now`/);
+  t.is((await slotsOf('pets')).length, 1);
   start([...all, '--restart']);
   await untilLine('out.jsonl', /"id":3,"name":"Rex"/);
   await place.done(t, ['stop', 'pets']);
