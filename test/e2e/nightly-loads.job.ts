@@ -271,7 +271,7 @@ test.serial('a partly loaded file is neither skipped nor loaded again', async (t
 
 test.serial('an archive gets each file once, and names all retyped columns', async (t) => {
   const place = new Place(t);
-  const words = ['sql', "FROM 'in'", '--to', 'ar.parquet/?again=new-files', '--strict'];
+  const words = ['sql', "FROM 'in'", '--to', 'ar.parquet/?again=new-files&widen=text', '--strict'];
   place.write('in/1.csv', 'id,fare,tip\n1,4.5,1\n2,2,2,2\n');
   t.is((await place.run(words)).code, 1);
   place.write('in/2.csv', 'id,fare,tip\n3,free,none\n');
