@@ -271,15 +271,18 @@ test.serial('a partly loaded file is neither skipped nor loaded again', async (t
 
 test.serial('an archive gets each file once, and names all retyped columns', async (t) => {
   const place = new Place(t);
-  const words = ['sql', "FROM 'in'", '--to', 'ar.parquet/?again=new-files&widen=text', '--strict'];
+  const load = (sink: string) => ['sql', "FROM 'in'", '--name', 'ar', '--to', sink, '--strict'];
+  const words = load('ar.parquet/?again=new-files');
   place.write('in/1.csv', 'id,fare,tip\n1,4.5,1\n2,2,2,2\n');
   t.is((await place.run(words)).code, 1);
   place.write('in/2.csv', 'id,fare,tip\n3,free,none\n');
   t.regex(
-    await place.doneWithLetters(t, words),
-    /'fare' \(double to string\), 'tip' \(int64 to string\)/,
+    oneLine((await place.run(words)).stderr),
+    /'fare' \(double to string\), 'tip' \(int64 to string\).*widen=text/,
   );
-  t.regex((await place.run([...words, '--overwrite'])).stderr, /after emptying the folder/);
+  const widened = load('ar.parquet/?again=new-files&widen=text');
+  await place.doneWithLetters(t, widened);
+  t.regex((await place.run([...widened, '--overwrite'])).stderr, /after emptying the folder/);
   const { stdout } = await place.run(['sql', "SELECT id FROM 'ar.parquet/' ORDER BY id"]);
   t.is(stdout, '{"id":1}\n{"id":3}\n');
 });
