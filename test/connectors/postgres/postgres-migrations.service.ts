@@ -328,7 +328,9 @@ testSource('publishing several tables does not deadlock with a migration', async
   await t.notThrowsAsync(migration.query('CREATE INDEX ON lefts (id); COMMIT'));
   await publishing;
   t.deepEqual(
-    await sql("SELECT count(*) FROM pg_publication_tables WHERE tablename IN ('lefts', 'rights')"),
+    await sql(
+      "SELECT count(*) FROM pg_publication_rel WHERE prrelid::regclass::text IN ('lefts', 'rights')",
+    ),
     ['2'],
   );
 });
