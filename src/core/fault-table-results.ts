@@ -153,6 +153,11 @@ export const resultFaults = {
     exit: 2,
     says: 'cannot retry the dead letters of job {name} ({job}) while it is running: the retry has to reprocess all input, because {reason}; run this command again after the job has ended',
   },
+  RETRY_OUT_OF_ORDER: {
+    domain: 'user',
+    exit: 2,
+    says: 'a retried record of {name} could replace a newer one of its key in {sink}, which keeps the last; pass --keep-state to retry those whose keys have no later record (`rainstorm dlq ls {name}` numbers them), or read all input again with `rainstorm run --restart`',
+  },
   RETRY_REFUSED: {
     domain: 'user',
     exit: 2,

@@ -281,6 +281,7 @@ export class Commands {
     const retried = await this.#options.letters.take({
       job,
       letters,
+      mayReplaceNewer: request.keepState,
       mayContinue: async () => (await decided()).decision.kind === 'continue',
       prepare: async () => {
         const continued = await this.#act(await decided());

@@ -34,7 +34,7 @@ export interface DeadLetterLine {
   readonly trace: string;
   /** when the operator gave up, in milliseconds since 1970; letters of older releases do not say */
   readonly at?: number;
-  /** the Python step that failed, if the input is no source record */
+  /** the Python step that failed, if the input is no source record, or the one at which its payload re-enters */
   readonly step?: string;
   /** For the engine only; never shown. */
   readonly resend?: Resend;

@@ -373,7 +373,7 @@ export {
   type SourceTable,
   type StoredQuery,
 } from './queries.ts';
-export { queryBefore } from './query-before.ts';
+export { queryBefore, stepsBefore } from './query-before.ts';
 export { type EditChange, type EditObstacle, type QueryEdit, queryEdit } from './query-edits.ts';
 export {
   isAwaitedTable,

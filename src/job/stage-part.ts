@@ -85,6 +85,8 @@ export interface PartStep {
   readonly isAsOf?: boolean | undefined;
   /** The user has declared that its function keeps state of its own. */
   readonly stateful?: boolean | undefined;
+  /** For a step before a mirror: identifies its function, and the functions and values that it names. */
+  readonly digest?: string | undefined;
 }
 
 export interface StagePart {
@@ -140,6 +142,7 @@ export const stagePartSchema = z.strictObject({
         ignoresOrder: z.boolean().optional(),
         isAsOf: z.boolean().optional(),
         stateful: z.boolean().optional(),
+        digest: z.string().optional(),
       }),
     )
     .optional(),

@@ -7,7 +7,7 @@ has not written, are not listed as steps. A *part* is a group of steps that runs
 from __future__ import annotations
 
 from .lookups import describe_lookup
-from .nodes import Node, Sink, Source
+from .nodes import Map, Node, Sink, Source
 from .planner import Part, plan
 from .query import output_before
 
@@ -112,6 +112,13 @@ def _reading(graph: Graph, source: Source) -> dict[str, Any]:
     return present if present == direct else {**present, 'direct': direct}
 
 
+def _feeds_mirror(graph: Graph, node: Node) -> bool:
+    """Whether `node` is a mirror of a table, or reaches one through filter, transform and batch steps."""
+    if isinstance(node, Sink):
+        return bool(node.options.get('apply')) and not node.options.get('ofQuery')
+    return isinstance(node, Map) and any(_feeds_mirror(graph, consumer) for consumer, _ in graph.consumers[node])
+
+
 def _step(graph: Graph, node: Node) -> dict[str, Any]:
     # A join lists its own stream first, as the user wrote it.
     inputs = node.inputs[::-1] if node.kind == 'join' else node.inputs
@@ -123,6 +130,10 @@ def _step(graph: Graph, node: Node) -> dict[str, Any]:
     }
     if node.handles_late or any(consumer.kind == 'late' for consumer, _ in graph.consumers[node]):
         described['handlesLate'] = True
+    if isinstance(node, Map) and _feeds_mirror(graph, node):
+        from ..variables.code_digest import code_digest
+
+        described['digest'] = ''.join(map(code_digest, node.functions()))
     return described
 
 

@@ -54,12 +54,16 @@ class Letters:
         if record is not None or origin is not None:
             if not failure.is_whole and (origin or not is_opaque):
                 letter['partly'] = True
+                if failure.retry:
+                    letter['step'] = failure.retry[0]
             elif place.role in self._keeping_failures:
                 letter['reachedState'] = True
         if blanks:
             letter['blanks'] = blanks
         identity = origin[:2] if origin else object() if record is None else record
         first = self._letters.setdefault(identity, letter)
+        if first.get('partly') and first.get('step') != letter['step']:
+            first['step'] = 'several steps'
         if first is not letter and len(first['trace']) < TRACE_CHARS_MAX:
             first['trace'] += letter['trace']
         if (is_opaque or not failure.is_whole) and self._can_retry:

@@ -10,6 +10,8 @@
  * 3. If it cannot be rebuilt, the edit is refused, because the results would mix rows of the old steps and the new.
  * 4. The digest of a query covers the text of its Python functions, but not what they import or read when they are called.
  *    So a change of anything but a script counts for them, and is refused like an edit of the query.
+ * 5. A followed mirror holds the rows of the steps before it. They have digests too, so an edit of a script counts only
+ *    if it changes one, or if none is stored.
  */
 import { normalize } from 'node:path';
 import type { JobPlan, JobSpec } from '../../job/index.ts';
@@ -18,6 +20,7 @@ import { obstaclesToRebuild } from '../runs/obstacles.ts';
 import {
   dependsOnEarlierRows,
   keepsRows,
+  mirrorsOf,
   queriesAfterSteps,
   sinksAfterSteps,
 } from '../runs/row-holders.ts';
@@ -26,6 +29,7 @@ import { type Question, type Refusal, refuse } from './plan.ts';
 import { refusedRebuild } from './remedies.ts';
 
 const RUNS_TO_ITS_END = 'it is bounded and still running';
+const HAS_NO_QUERY = 'it has no query';
 
 export interface Edit {
   /** The job before and after the edit. Both count, because it may add the first step or remove the last. */
@@ -49,15 +53,16 @@ export function judgeOldRows(facts: Facts, job: Job, edit: Edit): OldRows | Ques
   const { plan } = job;
   const [, newSpec] = specs;
   const caller = edited === null ? undefined : queryWithEditedFunctions(newSpec, edited);
-  const holder = holderOfOldRows(specs) ?? caller;
+  const mirror = isFollowed(plan) ? mirrorWithEditedSteps(specs, edited ?? []) : undefined;
+  const holder = mirror ?? holderOfOldRows(specs) ?? caller;
   if (holder === undefined && edit.isOutdated && !keepState)
     return { kind: 'rebuild', change: 'its sinks do not hold the results of its savepoint' };
   if (holder === undefined || edited?.length === 0 || keepState) return { kind: 'keep' };
 
-  const obstacles = findObstacles(facts, plan);
+  const obstacles = plan.spec.queries ? findObstacles(facts, plan) : [HAS_NO_QUERY];
   if (!Array.isArray(obstacles)) return obstacles; // the input has to be inspected first
   // The caller says how to rebuild a running job whose steps must retract rows, or whose functions have changed.
-  const mustRebuild = caller !== undefined || specs.some(passesChanges);
+  const mustRebuild = (mirror ?? caller) !== undefined || specs.some(passesChanges);
   if (!mustRebuild && edit.isRunning && !isFollowed(plan) && obstacles.length === 0)
     obstacles.push(RUNS_TO_ITS_END);
   const change = describeChange(edited, holder);
@@ -95,6 +100,28 @@ function holderOfOldRows(specs: Edit['specs']): string | undefined {
   return specs.flatMap(sinksAfterSteps).at(0) ?? (query && `the query ${query}`);
 }
 
+/** Names a mirror whose steps may now make other rows (5). */
+function mirrorWithEditedSteps(
+  [before, now]: Edit['specs'],
+  edited: readonly string[],
+): string | undefined {
+  const mirrors = mirrorsOf(now);
+  const found = mirrorsOf(before).find(({ output, steps }) => {
+    const next = mirrors.find((mirror) => mirror.output.name === output.name)?.steps;
+    if (next === undefined || steps.length + next.length === 0) return false;
+    if (next.length !== steps.length || !areScripts(now, edited)) return true;
+    return steps.some(
+      ({ kind, digest }, i) =>
+        digest === undefined || digest !== next[i].digest || kind !== next[i].kind,
+    );
+  });
+  return found?.output.sink.file;
+}
+
+function areScripts({ stages }: JobSpec, files: readonly string[]): boolean {
+  return files.every((name) => stages.some(({ run }) => normalize(run) === name));
+}
+
 /** Whether a Python step handles inserts and retractions, and not just new records. */
 function passesChanges(spec: JobSpec): boolean {
   const { queries = [] } = spec;
@@ -106,13 +133,12 @@ function passesChanges(spec: JobSpec): boolean {
  * @param independent the queries whose state holds no results of their functions
  */
 export function queryWithEditedFunctions(
-  { stages, queries }: JobSpec,
+  spec: JobSpec,
   edited: readonly string[],
   independent: readonly string[] = [],
 ): string | undefined {
-  const isScript = (name: string): boolean => stages.some(({ run }) => normalize(run) === name);
-  if (edited.every(isScript)) return undefined;
-  const caller = queries?.find(
+  if (areScripts(spec, edited)) return undefined;
+  const caller = spec.queries?.find(
     (query) => query.callsFunctions && keepsRows(query) && !independent.includes(query.step),
   );
   return caller && `the query ${caller.step}`;

@@ -15,6 +15,7 @@
  *       or if its state is not available, nothing is written and the caller has to start a new run.
  *   N5  A retry is refused if the output has been modified since the job ended.
  *   N6  No other request starts or moves the job's tasks while a retry is being decided (`betweenRetries`).
+ *   N7  A retried result replaces no newer one without consent (`newer-results.ts`). The job is rerun, or the retry refused.
  */
 
 import type { OpenLetters } from '../../api/index.ts';
@@ -46,7 +47,8 @@ import { isResting, type Leader } from '../../leader/index.ts';
 import { modifiedOutput } from '../results/own-output.ts';
 import { hasEnded, removeFile } from '../stored/job-disk.ts';
 import { isStranded } from '../update/stranded-letters.ts';
-import { hasWholeStream, reasonToRerun, refusedRetry } from './rerun.ts';
+import { sinkWithNewerResults } from './newer-results.ts';
+import { hasWholeStream, obstacleToRerun, reasonToRerun, refusedRetry } from './rerun.ts';
 import { resendRejected } from './resend-rejected.ts';
 import { retryPlaces } from './retry-places.ts';
 
@@ -68,6 +70,8 @@ export interface LetterRequest {
    * is refused, so a running job is asked before it pauses, and again afterwards.
    */
   readonly mayContinue?: () => Promise<boolean>;
+  /** The user accepts that a retried result may replace a newer one (N7). */
+  readonly mayReplaceNewer?: boolean | undefined;
   /** called before anything of the job is changed */
   readonly prepare?: () => Promise<void>;
 }
@@ -98,7 +102,7 @@ export class LetterRetry {
     this.#options = options;
   }
 
-  /** Retries the requested letters. @throws LETTER_UNKNOWN, RETRY_LATER, RETRY_REFUSED, JOB_NAME_TAKEN */
+  /** Retries the requested letters. @throws LETTER_UNKNOWN, RETRY_LATER, RETRY_OUT_OF_ORDER, RETRY_REFUSED, JOB_NAME_TAKEN */
   take(request: LetterRequest): Promise<Retried> {
     return this.betweenRetries(request.job, () => this.#take(request));
   }
@@ -128,6 +132,7 @@ export class LetterRetry {
     const { letters, open } = await this.#select(request);
     if (letters.length === 0) return { kind: 'nothing', open };
     if ((await request.mayContinue?.()) === false) return { kind: 'edited' };
+    await this.#checkOrder(request, letters, { mayRerun: false });
     // a running job pauses for the retry, which `watch` does not show (N3)
     const retried = await leader.whileResting(job, () => this.#takeAtRest(request, true));
     if (retried.kind === 'taken') return { ...retried, atWork: true };
@@ -164,6 +169,9 @@ export class LetterRetry {
     if (reason !== null && !hasUnappliedEntry) return { kind: 'needs-new-run', reason };
     await this.#checkDestination(record, plan);
     if ((await request.mayContinue?.()) === false) return { kind: 'edited' };
+    const mayRerun = !wasRunning && !hasUnappliedEntry;
+    const disorder = await this.#checkOrder(request, letters, { mayRerun });
+    if (disorder !== null) return { kind: 'needs-new-run', reason: disorder };
     await prepare?.();
     // An unapplied entry goes first (N1). That resumes the job, so this request then starts again.
     if (await this.complete(job)) return letters.length === 0 ? taken(0) : this.#take(request);
@@ -195,6 +203,23 @@ export class LetterRetry {
         hasEnded(record) || Boolean(record.tasks.get(`${stage}/${index}`)?.done),
       rescaled: new Set(rescaled.map(({ stage }) => stage)),
     });
+  }
+
+  /** Why only a rerun keeps the newest results (N7), or null. @throws RETRY_OUT_OF_ORDER if there can be none */
+  async #checkOrder(
+    { job, mayReplaceNewer }: LetterRequest,
+    letters: readonly NumberedLetter[],
+    { mayRerun }: { mayRerun: boolean },
+  ): Promise<string | null> {
+    if (mayReplaceNewer) return null;
+    const { fs } = this.#options;
+    const plan = planOf(this.#record(job));
+    const failed = letters.map(({ letter }) => letter).filter((letter) => !isRejected(letter));
+    const sink = await sinkWithNewerResults(fs, plan, failed);
+    if (sink === null) return null;
+    if (mayRerun && (await obstacleToRerun(fs, plan)) === null)
+      return `a retried record could replace a newer one in ${sink}`;
+    throw fault('RETRY_OUT_OF_ORDER', { name: plan.spec.name, sink });
   }
 
   /** Refuses a job that was cancelled, or whose logs have been removed. */

@@ -202,19 +202,23 @@ export function refusedRetry(plan: JobPlan, reason: string): Fault {
   return fault('RETRY_REFUSED', { name: spec.name, job: id.slice(0, 8), reason, remedy });
 }
 
+/** Why a rerun is impossible, as the end of a sentence. Null if it is possible. */
+export async function obstacleToRerun(fs: FileSystem, plan: JobPlan): Promise<string | null> {
+  const changed = (await whatChanged(fs, plan)) ?? (await modifiedOutput(fs, plan));
+  if (changed !== null) return changed;
+  const delivered = await deliveredUrls(fs, plan);
+  const added = sinksOf(plan).find(({ sink }) => !isUpsert(sink) && delivered.includes(sink.file));
+  if (added === undefined) return null;
+  return `it would have to start over and send its results to ${added.sink.file} a second time`;
+}
+
 /**
  * Checks that a rerun is possible, and decides what it does to each output.
  * @throws RETRY_REFUSED if the input or output has changed, or results would be sent twice
  */
 export async function acceptRerun(fs: FileSystem, plan: JobPlan): Promise<AcceptedDestination[]> {
-  const changed = (await whatChanged(fs, plan)) ?? (await modifiedOutput(fs, plan));
-  if (changed !== null) throw refusedRetry(plan, changed);
-  const delivered = await deliveredUrls(fs, plan);
-  const added = sinksOf(plan).find(({ sink }) => !isUpsert(sink) && delivered.includes(sink.file));
-  if (added !== undefined) {
-    const reason = `it would have to start over and send its results to ${added.sink.file} a second time`;
-    throw refusedRetry(plan, reason);
-  }
+  const obstacle = await obstacleToRerun(fs, plan);
+  if (obstacle !== null) throw refusedRetry(plan, obstacle);
   const left = await readLeft(fs, plan.id);
   const accepted: AcceptedDestination[] = [];
   for (const output of sinksOf(plan)) {

@@ -14,12 +14,14 @@ import {
   type JobSink,
   type JobSpec,
   ownsRows,
+  type PartStep,
   queryBefore,
   readsNewFiles,
   type SinkSpec,
   type StoredQuery,
   sinkSpecs,
   sinksOf,
+  stepsBefore,
   stepsOfFile,
   withSinks,
 } from '../../job/index.ts';
@@ -55,6 +57,13 @@ export function sinksAfterSteps(spec: JobSpec): string[] {
   return sinksOf({ id: '', spec })
     .filter((output) => output.sink.ofQuery && appliesChangedResults(output))
     .map(({ sink }) => sink.file);
+}
+
+/** The sinks that mirror a table, each with the steps before it, from the last to the first. */
+export function mirrorsOf(spec: JobSpec): { output: JobSink; steps: PartStep[] }[] {
+  return sinksOf({ id: '', spec })
+    .filter(({ sink }) => sink.apply && !sink.ofQuery)
+    .map((output) => ({ output, steps: stepsBefore(output) }));
 }
 
 /** The keyed sinks that take the results of a query whose plan is known only once rows arrive. */

@@ -282,10 +282,10 @@ function hasOutput({ outputs }: PlannedPart, kind: PartOutput['kind'], name: str
 
 /** @param hasConnector a source of the job may have to know the kind of each clock (`arrival-order.ts`) */
 function detailsOf(step: DescribedStep, hasConnector: boolean): PartStep {
-  const { name, kind, inputs = [] } = step;
+  const { name, kind, inputs = [], digest } = step;
   const clock = hasConnector && kind === 'timed' && { byArrival: false };
   const flags = STEP_FLAGS.filter((flag) => step[flag] === true).map((flag) => [flag, true]);
-  return { name, kind, inputs, ...clock, ...Object.fromEntries(flags) };
+  return { name, kind, inputs, ...clock, ...Object.fromEntries(flags), ...(digest && { digest }) };
 }
 
 /** A Python name as a part of the name of a stage or a sink. */

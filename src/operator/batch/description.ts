@@ -165,6 +165,7 @@ const step = z.object({
   byArrival: z.boolean().optional(),
   ignoresOrder: z.boolean().optional(),
   isAsOf: z.boolean().optional(),
+  digest: text.optional(),
 });
 
 const part = z.object({

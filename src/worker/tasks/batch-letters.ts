@@ -133,6 +133,7 @@ export class BatchLetters {
         value,
         ...about,
         ...(opening && { resend: resendOf(input, retry, tags.layout) }),
+        ...(retry !== undefined && step !== undefined && { step }),
       };
     }
     const resend = {
@@ -173,7 +174,7 @@ export class BatchLetters {
       at: clock.wall(),
       ...(origin?.offset && { offset: origin.offset }),
       ...(await this.#position(source)),
-      ...(!isKnown && step !== undefined && { step }),
+      ...((!isKnown || retry !== undefined) && step !== undefined && { step }),
       ...(canResend && { resend: resendOf(origin?.input ?? input, retry, origin?.layout) }),
     };
   }

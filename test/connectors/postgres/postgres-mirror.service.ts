@@ -189,7 +189,7 @@ changes.to(url('staff'), apply=True)`;
     );
 
     const fixed = body("(row['email'] or '')");
-    const rejected = await job.start(fixed).ended;
+    const rejected = await job.start(fixed, '--keep-state').ended;
     t.is(rejected.code, 1);
     t.regex(
       oneLine(rejected.stderr),

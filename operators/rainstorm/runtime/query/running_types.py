@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from ...sql.api import Abilities, AcceptsChanges, RunningQuery, RunningTable, TypeCheck, merge
-from .declarations import qualifiers
 from .later_queries import LaterQueries
 from .planning import QueryQuestion
 
@@ -23,7 +22,6 @@ class RunningTypes:
         self.binding = state.binding
         self._context = context
         self._state = state
-        self._aliases = dict(zip(node.table_names, qualifiers(node)))
         schemas = self.binding.schemas
         plan = self.binding.plan
         assert plan is not None
@@ -43,7 +41,6 @@ class RunningTypes:
             abilities=self._abilities(side),
             given=given,
             judge=judge,
-            alias=self._aliases.get(spec.name, ''),
         )
         return TypeCheck(table, self._state.as_written(side, spec.name))
 

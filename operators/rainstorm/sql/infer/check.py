@@ -102,7 +102,7 @@ class TypeCheck:
         spec = self.table.spec
         for row, path in rows_with_lost_fields(batch).items():
             if self.table.types.is_sampled:
-                problem = lost_field_problem(spec, path, self.table.alias)
+                problem = lost_field_problem(spec, path)
             else:
                 problem = gained_field_problem(spec, path)
             if spec.changing:  # a rejected change would delete its row, and cannot be retried

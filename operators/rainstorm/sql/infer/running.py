@@ -43,7 +43,6 @@ class RunningTable:
         guessed: The columns whose types may change now. A value that does not fit any other column is rejected.
         profiles: What the sample and the earlier batches have shown.
         given: The type of the Python values in the batch (`read/given_types.py`).
-        alias: How a declaration of a type names this table and no other.
     """
 
     spec: Input
@@ -53,7 +52,6 @@ class RunningTable:
     abilities: Abilities = field(default_factory=Abilities)
     given: DataType = NOT_GIVEN
     judge: AcceptsChanges | None = None
-    alias: str = ''
 
     @property
     def query(self) -> AcceptsChanges:

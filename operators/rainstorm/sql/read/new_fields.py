@@ -64,12 +64,12 @@ def lost_field(value: object, data_type: DataType) -> Path | None:
     return None
 
 
-def lost_field_problem(spec: Input, path: Path, alias: str) -> str:
-    """`alias` is a short name for the table in a declaration, or empty."""
-    declaration = f'{path[0]}=JSON' if len(path) > 1 else f'{alias or spec.name}.{path[0]}=VARCHAR'
+def lost_field_problem(spec: Input, path: Path) -> str:
+    declaration = f'{literal(path[0])}: {literal("JSON" if len(path) > 1 else "VARCHAR")}'
     return (
         f'the results would lack the field {".".join(path)}, because the first rows of {spec.name} did not have it; '
-        f'declare a type such as {declaration} to read it, or list the columns in the query'
+        f'to read it, write source(..., types := {{{declaration}}}) and run `rainstorm update JOB --from-now`, '
+        'or else list the columns in the query'
     )
 
 
