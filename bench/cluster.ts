@@ -106,7 +106,7 @@ function report(alone: readonly Measured[], spread: readonly Measured[]): void {
   const hashes = new Set([...alone, ...spread].map(({ hash }) => hash));
   print(`result ${[...hashes].join(' ')}`);
   if (hashes.size !== 1) throw new Error('the two ways gave different results');
-  print('Not measured: a real network, TLS, a disk for each node, more than two cores.');
+  print('Not measured: a real network, a disk for each node, more than two cores.');
 }
 
 /** Its source has the same name, which is in the keys, but is a file of this machine. */
