@@ -202,7 +202,7 @@ export function refusedRetry(plan: JobPlan, reason: string): Fault {
   return fault('RETRY_REFUSED', { name: spec.name, job: id.slice(0, 8), reason, remedy });
 }
 
-/** Why a rerun is impossible, as the end of a sentence. Null if it is possible. */
+/** Why a rerun is impossible, as a clause for the error message. Null if it is possible. */
 export async function obstacleToRerun(fs: FileSystem, plan: JobPlan): Promise<string | null> {
   const changed = (await whatChanged(fs, plan)) ?? (await modifiedOutput(fs, plan));
   if (changed !== null) return changed;
