@@ -98,7 +98,8 @@ class ColumnTypes:
             is_own: Whether the sink has created the column. Any other is never rewritten.
             is_key: Whether it is part of the key. Fractions then do not become text, in which 2 and 2.0 differ.
             stored: Reads the column's values, or only the least and the greatest if they are numbers. Without it,
-                `int64` never becomes `double`, which would round the largest integers.
+                `int64` never becomes `double`, which would round the largest integers, and text that has had no value
+                never takes the type of its first ones.
 
         Returns:
             A `Decision`.
@@ -106,7 +107,10 @@ class ColumnTypes:
         old = None if column is None else parse_type(column)
         given_type = parse_type(given)
         before = _Column(old, stored, is_own, is_key)
-        if column is not None and (converted := self._kept(before, given_type, values)) is not None:
+        if is_own and stored is not None:
+            before = before._replace(type=self._with_first_types(before, given_type, values))
+        converted = self._kept(before, given_type, values) if before.type == old else None
+        if column is not None and converted is not None:
             return Decision('keep' if old == stored_form(given_type, self._system) else 'convert', column, converted)
         new = self._type_for(before, given_type, values)
         if (converted := self._converted(values, new)) is None:
@@ -118,6 +122,32 @@ class ColumnTypes:
         """Return the stored `values` of a column in the type `column`, to which `decide` rewrites it."""
         convert = converter(parse_type(column), self._system.kinds, assumes_utc=True)
         return [None if value is None else convert(value) for value in values]
+
+    def _with_first_types(self, column: _Column, given: DataType, values: Sequence[Any]) -> DataType | None:
+        """The column's type, in which text that has had no value gives way to the type of its first ones.
+
+        A key, a member and a column of an empty table cannot wait for a value, so they are created as text.
+        """
+        old, stored = column.type, column.stored
+        assert stored is not None
+        if old == STRING:
+            wanted = stored_form(given, self._system)
+            is_first = wanted not in (STRING, JSON) and _has_value(values) and not _has_value(stored())
+            return wanted if is_first else old
+        if old is None or old == given or old[0] not in NESTED or old[0] != given[0]:
+            return old
+        kind = old[0]
+
+        def member(old_member: DataType, given_member: DataType, pick: Convert) -> DataType | None:
+            inner = column._replace(type=old_member, stored=lambda: _members(kind, stored(), pick))
+            return self._with_first_types(inner, given_member, list(_members(kind, values, pick)))
+
+        if kind != 'struct':
+            return *old[:-1], member(old[-1], given[-1], iter if kind == 'list' else dict.values)
+        members = dict(old[1])
+        for name in members.keys() & given[1].keys():
+            members[name] = member(members[name], given[1][name], partial(_named, name))
+        return kind, members
 
     def _kept(self, column: _Column, given: DataType, values: Sequence[Any]) -> Sequence[Any] | None:
         """The values in the column's present type; None if it must change. A float only prints like 0.1."""
@@ -209,6 +239,10 @@ def _used_type(column: _Column) -> DataType:
         return column.type
     whole = max((Decimal(value).adjusted() + 1 for value in column.stored() if value), default=0)
     return 'decimal', max(whole, 0) + digits[1], digits[1]
+
+
+def _has_value(values: Iterable[Any]) -> bool:
+    return any(value is not None for value in values)
 
 
 def _has_fractions(data_type: DataType) -> bool:

@@ -58,6 +58,7 @@ from .infer.choose.columns import (
 from .infer.choose.commas import comma_columns, is_last_resort
 from .infer.choose.misreadings import TextOrderError, misreading_of_edit
 from .infer.choose.numbers_in_text import check_number_lengths
+from .infer.choose.open_results import open_results
 from .infer.choose.sampled import from_sample
 from .infer.column_types import DECLARED, NUMBER_TYPES, PARTITION, Alternative, Candidate, TableTypes
 from .infer.profile.sample import profile_sample
@@ -359,6 +360,7 @@ __all__ = [
     'needed_spellings',
     'needs_text',
     'obstacles_in_slots',
+    'open_results',
     'outline_of',
     'outputs_of_statement',
     'parse_line',

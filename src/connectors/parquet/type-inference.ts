@@ -88,8 +88,9 @@ export class TypeInference {
     if (shape === 'scalar') return this.#scalarType();
     if (shape === 'text') return { kind: 'string' };
     const fields = new Map([...this.#inner].map(([name, { type }]) => [name, type]));
-    const hasGaps =
-      !this.#rules.isFinal && [...fields.values()].some(({ kind }) => kind === 'null');
+    // A query reports the type of such a member with its first value, but a Python step may then give any shape.
+    const mayHaveGaps = this.#rules.isFinal || this.#rules.widensToText === true;
+    const hasGaps = !mayHaveGaps && [...fields.values()].some(({ kind }) => kind === 'null');
     const isMixed = [...this.#inner.values()].some((inner) => inner.isMixed);
     if (shape === 'json' || isMixed || fields.size === 0 || hasGaps) {
       return JSON_TYPE;

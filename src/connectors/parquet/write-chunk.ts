@@ -76,7 +76,8 @@ export function spliceChunk(
   { path, element, hasStatistics }: LeafPlace & { readonly hasStatistics: boolean },
 ): IndexedChunk {
   const { about, bytes, count, bounds } = leaf;
-  assert(about.type === element.type, 'a query logs the physical type of its column');
+  // Pages without values suit any type, such as that of a column whose type is still `null`.
+  assert(about.type === element.type || count === 0, 'a query logs the type of its column');
   const start = BigInt(writer.offset);
   writer.appendBytes(bytes);
   const hasBounds = hasStatistics && (count === 0 || bounds.length > 0);
@@ -84,7 +85,7 @@ export function spliceChunk(
   // DuckDB rounds a long value up, at times to one so short that the library takes it for exact.
   if (about.statistics?.is_max_value_exact === false) statistics.is_max_value_exact = false;
   const meta_data = {
-    type: about.type,
+    type: present(element.type, 'a leaf has a type'),
     encodings: about.encodings as ChunkMetadata['encodings'], // the writer has the types of an older reader
     path_in_schema: path,
     codec: about.codec,

@@ -19,6 +19,7 @@ import {
   type SinkSpec,
   traitsOf,
   viewsOf,
+  writesParts,
 } from '../../job/index.ts';
 import { checkArchivedQuery, refusesChanges } from './check-archive.ts';
 
@@ -34,6 +35,19 @@ function resultShape(spec: JobSpec, sink: SinkSpec, plan: QueryResults) {
     ...(view && { view: view.path, resultView: view }),
     ...(view?.server && { isServerView: true as const }),
   };
+}
+
+/**
+ * A Parquet file without rows has nothing else to take its types from. An archive gets none with text, which may only
+ * stand in for the type of an empty column.
+ */
+export function withQueryTypes(
+  sink: SinkSpec,
+  types: readonly (readonly [name: string, type: string])[],
+): SinkSpec {
+  if (sink.format !== 'parquet') return sink;
+  const certain = writesParts(sink) ? types.filter(([, type]) => !/\bstring\b/.test(type)) : types;
+  return { ...sink, sourceTypes: Object.fromEntries(certain) };
 }
 
 /** Completes a sink that gets the results of a query directly. @throws GRAPH_UNSUPPORTED */

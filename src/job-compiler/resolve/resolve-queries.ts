@@ -31,6 +31,7 @@ import { ViewDrawbacks } from '../streams/view-methods.ts';
 import { type EditFacts, editFrame, withStoredDatabases, withStoredSources } from './edit-facts.ts';
 import { wantsTasks } from './partition-queries.ts';
 import { QueryFacts, type QueryInput, type QueryJoin } from './query-facts.ts';
+import { withQueryTypes } from './query-sinks.ts';
 import { continuedTextColumns, withTextColumns } from './text-columns.ts';
 
 export interface CompileOptions {
@@ -225,7 +226,6 @@ function withResultTypes(spec: JobSpec, sourceTypes: FieldTypes | undefined): Jo
   const isQueryAlone =
     isQueryJob(spec) && spec.stages.every(({ part }) => part?.of === spec.stages[0].part?.of);
   if (sourceTypes === undefined || !isQueryAlone) return spec;
-  const typed = (sink: SinkSpec): SinkSpec =>
-    sink.format === 'parquet' ? { ...sink, sourceTypes } : sink;
-  return withSinks(spec, sinkSpecs(spec).map(typed));
+  const sinks = sinkSpecs(spec).map((sink) => withQueryTypes(sink, Object.entries(sourceTypes)));
+  return withSinks(spec, sinks);
 }

@@ -32,7 +32,13 @@ import {
 import type { StreamDescription } from '../../operator/index.ts';
 import { type Streams, unsupported } from '../streams/connect-streams.ts';
 import { checkPartitions } from './check-archive.ts';
-import { checkSinkWithoutPlan, fieldsOfQuery, sinkAfterQuery, sinkOfQuery } from './query-sinks.ts';
+import {
+  checkSinkWithoutPlan,
+  fieldsOfQuery,
+  sinkAfterQuery,
+  sinkOfQuery,
+  withQueryTypes,
+} from './query-sinks.ts';
 import { resolveMirror } from './resolve-mirror.ts';
 import { checkSelection } from './selected-columns.ts';
 
@@ -150,10 +156,9 @@ function resolveForQuery(
   const outputPlan = output === undefined ? undefined : query.plan.outputs?.[output];
   const plan = outputPlan ?? query.plan;
   let typed = sink;
-  if (outputPlan?.appendOnly && sink.format === 'parquet') {
-    // A Parquet file without rows has nothing else to take its types from.
-    const types = outputPlan.columns.map((name, i) => [name, outputPlan.types[i]]);
-    typed = { ...sink, sourceTypes: Object.fromEntries(types) };
+  if (outputPlan?.appendOnly) {
+    const types = outputPlan.columns.map((name, i) => [name, outputPlan.types[i]] as const);
+    typed = withQueryTypes(sink, types);
   }
   const keyed = sinkOfQuery(spec, typed, plan);
   const fields = [...fieldsOfQuery(keyed, plan)];

@@ -36,7 +36,7 @@ PLAIN = {
 class Routes:
     def setUp(self):
         self.home = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        (self.home / 'in.csv').write_text('n\n' + ''.join(f'{n}\n' for n in range(ROWS)))
+        (self.home / 'in.csv').write_text('n,empty\n' + ''.join(f'{n},\n' for n in range(ROWS)))
 
     def run_job(self, route, *words):
         return subprocess.run([*COMMAND, *words, '--data', f'{route}-data'], cwd=self.home, capture_output=True)
@@ -68,8 +68,9 @@ class Routes:
         return as_columns[:3]
 
     def test_every_type_of_a_row_group(self):
-        code, _, types = self.compare(PLAIN)
+        code, _, types = self.compare({**PLAIN, 'empty': 'empty', 'gaps': '{empty: empty}'})
         self.assertEqual((code, types['price']), (0, pa.decimal128(10, 2)))
+        self.assertNotIn('empty', types, 'it waits for its first value')
 
     def test_a_table_of_the_user_converts_values_and_rejects_single_rows(self):
         columns = {

@@ -51,6 +51,16 @@ class Types:
         for (name, pair), side in itertools.product(columns.items(), (0, 1)):
             self.assertTrue(means(rows[side][name], pair[side][1]), (pair, rows[side][name]))
 
+    def test_text_without_a_value_takes_the_type_of_its_first_ones(self) -> None:
+        sink = self.table.sink()
+        texts = {'id': 'int64', 'fee': 'string', 'code': 'string', 'more': 'struct<fee:string,code:string>'}
+        numbers = {name: kind.replace('string', 'int64') for name, kind in texts.items()}
+        first = {'id': 1, 'fee': None, 'code': 'x', 'more': {'fee': None, 'code': 'x'}}
+        sink.write(Batch(1, [first], columns=texts))
+        sink.write(Batch(2, [{'id': 2, 'fee': 10, 'code': 7, 'more': {'fee': 10, 'code': 7}}], columns=numbers))
+        second = {'id': 2, 'fee': 10, 'code': '7', 'more': {'fee': 10, 'code': '7'}}
+        self.assertEqual(self.table.rows(), [first, second])
+
     def test_a_rewrite_keeps_deletions_partitions_and_keys(self) -> None:
         sink = self.table.sink(['id'], partitionBy='part')
         sink.write(Batch(1, [{'id': n, 'part': n % 2, 'price': n} for n in range(4)]))

@@ -37,6 +37,14 @@ class Types(Case):
             for sample, old, new in zip(SAMPLES, olds, news):
                 self.assertTrue(means(old, first) and means(new, sample[1]), (first, sample, old, new))
 
+    def test_text_without_a_value_takes_the_type_of_its_first_ones(self):
+        sink = self.opened()
+        sink.write(Batch(1, [{'id': 1, 'fee': None, 'code': 'x'}], columns={'fee': 'string'}))
+        self.sql('ALTER TABLE t ADD mine TEXT')
+        sink = self.opened()
+        sink.write(Batch(2, [{'id': 2, 'fee': 10, 'code': 7, 'mine': 8}]))
+        self.assertEqual(self.sql('SELECT fee, code, mine FROM t ORDER BY id'), [(None, 'x', None), (10, '7', '8')])
+
     def test_a_table_takes_more_strings_than_fit_unsized(self):
         sink = self.opened(key=['id'])
         first = {'id': 1, **{f'q{number}': 'ééééé' for number in range(200)}}

@@ -194,7 +194,7 @@ class Migration:
             values,
             is_own=not (name in self._key and before in _RESPELLED and not is_renewed),
             is_key=name in self._key,
-            stored=None if old is None or self._follows_parts else partial(self._extremes, old),
+            stored=None if old is None or self._follows_parts else partial(self._stored_values, old, before),
         )
         # The server converts no other type to JSON, and cannot index it.
         is_text = decision.type == 'json' and (decision.action == 'rewrite' or name in self._key)
@@ -212,9 +212,14 @@ class Migration:
         values = (row.get(name) for row in self._batch.rows)
         return max((_size(value, text == 'binary') for value in values if value is not None), default=0)
 
-    def _extremes(self, column: Column) -> list[Decimal]:
+    def _stored_values(self, column: Column, text: str | None) -> list[Any]:
+        """The extremes of numbers. Of strings, one shows that the column is in use, as the user's own always is."""
         name = quote(column.name)
+        if text == 'string' and column not in self._marked:
+            return ['']
         with self._session.patiently():
+            if text == 'string':
+                return ['' for _ in self._session.run(f'SELECT 1 FROM {self._name} WHERE {name} IS NOT NULL LIMIT 1')]
             [found] = self._session.run(f'SELECT MIN({name}), MAX({name}) FROM {self._name}')
         return [Decimal(value) for value in found if value is not None]
 

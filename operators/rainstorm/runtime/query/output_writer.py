@@ -27,17 +27,19 @@ from ...formats.exact_json import JSON_NULL
 from ...formats.typed_results import TypedResults, UnrepresentableError
 from ...formats.values import Digits, JsonWriter
 from ...graph.query import OPTIONS
+from ...sql.api import with_nulls
 from ..chunk import CHUNK_RECORDS, Chunk
 from ..context import UnsupportedError
 from ..operator import Operator
 from ..sinks import LineSink, ListSink
 from .consumers import event_times, is_query, transactional_sinks
 from .followed_views import rows_of_changes
+from .open_types import waits_for_types
 from .sink_keys import SinkKeys, is_proven
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
     from typing import Any
 
     from ...sql.api import Lines, Plan, View
@@ -102,6 +104,19 @@ class _ResultTypes:
         self.of_changes = json.dumps({'op': 'string', 'before': row, 'after': row})
         self.marks_json_null = any(meaning.is_marked for meaning in plan.meanings.values())
         self.parser = TypedResults(plan.columns)
+        self._columns = plan.columns
+        self._with_nulls = self.of_rows
+        self.null_paths: Collection[str] = ()
+
+    def leave_open(self, paths: Collection[str]) -> None:
+        """These paths have neither a value nor a type so far (`open_types.py`)."""
+        if paths != self.null_paths:
+            self.null_paths = paths
+            types = {name: with_nulls(parse_type(kind), name, paths) for name, kind in self._columns.items()}
+            self._with_nulls = json.dumps({name: format_type(kind) for name, kind in types.items()})
+
+    def of_rows_for(self, sink: LineSink) -> str:
+        return self._with_nulls if self.null_paths and waits_for_types(sink) else self.of_rows
 
 
 class OutputWriter:
@@ -180,6 +195,17 @@ class OutputWriter:
         """'parquet' or 'copy' if all consumers take it, or '' for JSON. A tap, which shows live records, needs JSON."""
         return self._encoding if self._operator.context.tap is None else ''
 
+    @property
+    def waits_for_types(self) -> bool:
+        return any(map(waits_for_types, (*self._consumers.upserting, *self._consumers.appending)))
+
+    @property
+    def null_paths(self) -> Collection[str]:
+        return self._types.null_paths
+
+    def leave_open(self, paths: Collection[str]) -> None:
+        self._types.leave_open(paths)
+
     def _terms(self, sink: LineSink) -> Mapping[str, bool]:
         """What the engine has said about a sink.
 
@@ -222,12 +248,12 @@ class OutputWriter:
             for sink in (*self._consumers.upserting, *self._consumers.appending):
                 # A pass-through stage numbers lines, and a piece of Parquet is a single line.
                 count = 1 if sink.is_forwarded and lines.encoding == 'parquet' else lines.count
-                sink.write_lines(count, lines.data, lines.encoding + self._types.of_rows)
+                sink.write_lines(count, lines.data, lines.encoding + self._types.of_rows_for(sink))
         elif self.form == 'upserts':
             self._write(self._consumers.upserting, lines.count, lines.data, lines.kind == 'delete')
         else:
             for sink in self._consumers.appending:
-                types = self._types.of_rows if self.form == 'rows' else self._types.of_changes
+                types = self._types.of_rows_for(sink) if self.form == 'rows' else self._types.of_changes
                 sink.write_lines(lines.count, self._for_sink(sink, lines.data), types)
             self._push_to_steps(lines)
             self._write_to_bags(lines)
@@ -248,7 +274,7 @@ class OutputWriter:
         if is_delete:
             data = _DELETE + data[:-1].replace(b'\n', b'\n' + _DELETE) + b'\n'
         for sink in sinks:
-            sink.write_lines(count, self._for_sink(sink, data), self._types.of_rows)
+            sink.write_lines(count, self._for_sink(sink, data), self._types.of_rows_for(sink))
 
     def _write_to_bags(self, changes: Lines) -> None:
         if not self._consumers.bags:

@@ -17,6 +17,7 @@ from ..operator import Operator
 from ..sinks import LineSink
 from .consumers import output_operators
 from .merged_keys import MergedKeys
+from .open_types import open_paths
 from .output_writer import OutputWriter
 from .sink_keys import is_proven
 
@@ -41,6 +42,12 @@ class Results:
         for number, output_plan in enumerate(plans):
             operator = operators.get(number) or Operator(query.context, query.node)
             self._outputs.append(OutputWriter(operator, output_plan, is_followed, query.state))
+
+        if any(output.waits_for_types for output in self._outputs):
+            with query.context.unhurried:
+                for writer, paths in zip(self._outputs, open_paths(query.context, query.node, query.state.binding)):
+                    writer.leave_open(paths)
+        self._knows_nulls = False  # whether it has looked at the values of the present flush
 
         # The sinks that might take two keys of the results for one, each with the number of its output.
         checked_sinks: list[tuple[int, LineSink]] = []
@@ -73,6 +80,8 @@ class Results:
         for number, output in enumerate(self._outputs):
             if output.needs_unique_nulls and not view.has_begun_results:
                 self._count_null_keys(number, view.null_keys(number))
+        if not (self._knows_nulls and view.has_begun_results):
+            self._close_types(view)
         for output in self._outputs:
             output.begin(view, is_first)
         # Each check runs at most once per flush. It can wait for suspicious lines, unless they may be in a later part.
@@ -91,6 +100,13 @@ class Results:
         for output in self._outputs:
             output.end(view)
         return total
+
+    def _close_types(self, view: View) -> None:
+        """A result whose type was open gets that of the plan with its first value."""
+        self._knows_nulls = True
+        for number, output in enumerate(self._outputs):
+            if output.null_paths:
+                output.leave_open(view.null_paths(number, sorted(output.null_paths)))
 
     def _count_null_keys(self, output: int, added: Mapping[str, int]) -> None:
         """Fails before a row replaces another that is still part of the result."""

@@ -12,13 +12,16 @@ counts the results that have left, so that a restored view resumes with the next
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterable, Iterator, Sequence
+from collections.abc import Collection, Generator, Iterable, Iterator, Sequence
 
 from ..._dataclass import replace
+from ...formats.data_types import parse_type
 from ..duckdb.database import Database
-from ..duckdb.text import variable
+from ..duckdb.text import commas, variable
 from ..plan import RESULT, Plan
+from ..read.empty_columns import has_value
 from ..read.few_results import ROWS_MAX, are_few, read_few
+from ..read.members import column_of_path
 from ..read.parquet_results import GROUP_ROWS_MIN, PARQUET, NumberedRows, for_one_commit, stored_columns
 from ..read.results import (
     ROWS_AT_ONCE,
@@ -52,6 +55,18 @@ class ResultReader:
     def null_keys(self, output: int) -> dict[str, int]:
         query = null_keys_query(self._outputs[output], self.next_results, self._plan.rows_of_output(output))
         return {key.decode(): count for key, count in self._database.rows(query)}
+
+    def null_paths(self, output: int, paths: Collection[str]) -> set[str]:
+        columns = self._outputs[output].columns
+        values = {name: f'c{position}' for position, name in enumerate(columns)}
+        counts = []
+        for path in paths:
+            name = column_of_path(path)
+            counts.append(f'count(*) FILTER ({has_value(values[name], parse_type(columns[name]), [path])})')
+        rows = f'FROM {self._plan.rows_of_output(output)} WHERE {self.next_results}'
+        with self._state.keeping_plans():
+            (found,) = self._database.rows(f'SELECT {commas(counts)} {rows}')
+        return {path for path, count in zip(paths, found) if count == 0}
 
     def row_groups_for_one_commit(self, forms: Sequence[ResultForm], part_bytes: int) -> list[Lines]:
         """All the next results as row groups. Returns none if they are too large, or if an output needs lines."""

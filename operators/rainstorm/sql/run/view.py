@@ -10,7 +10,7 @@ A *large flush* adds too many rows for one commit. It is logged and then handed 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
@@ -262,6 +262,13 @@ class View(ViewInput):
             return {}
         with reported():
             return self._reader.null_keys(output)
+
+    def null_paths(self, output: int, paths: Collection[str]) -> set[str]:
+        """Those of these paths in the columns of an output at which the next results have no value."""
+        if not self._has_results:
+            return set(paths)
+        with reported():
+            return self._reader.null_paths(output, paths)
 
     def results(self, form: str, times: Sequence[str] = (), previews: bool = False) -> Iterator[Lines]:
         """Hands out what the flushes have produced since the last call. Read it to the end before any other call.

@@ -170,6 +170,7 @@ function doubtfulValues(
   rule: CellRule,
   type: DataType,
 ): string[] | null {
+  if (type.kind === 'null') return [];
   if (rule.form === CELL.null) return null;
   if (sqlType(type) === column.sqlType) return [];
   if (NUMBERS.test(type.kind)) {
