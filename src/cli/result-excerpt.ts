@@ -1,6 +1,14 @@
 import { open } from 'node:fs/promises';
 import type { Service } from '../api/index.ts';
-import { destinationFileName, jsonRuns, locateSink, resultBlocks } from '../connectors/index.ts';
+import {
+  type Chunks,
+  destinationFileName,
+  encodeRows,
+  jsonRuns,
+  locateSink,
+  resultBlocks,
+  resultEncoder,
+} from '../connectors/index.ts';
 import { isFault } from '../core/index.ts';
 import { isUpsert, isWrittenWhole, type JobSink, logFormat } from '../job/index.ts';
 
@@ -21,6 +29,7 @@ export async function resultExcerpt(
   if (location.kind === 'local' && differsFromLog && isText)
     return beginningOf(location.path, most);
   const name = location.kind === 'hydfs' && isText ? location.name : destinationFileName(output);
+  if (!isText && sink.format === 'csv' && !isUpsert(sink)) return firstRows(service, output, most);
   if (!isText) {
     // A query marks some JSON values with tabs (`sql/read/marked_values.py`).
     return Buffer.from((await firstPuts(service, output, most)).replaceAll('\t', ''));
@@ -28,6 +37,14 @@ export async function resultExcerpt(
   const pieces: Uint8Array[] = [];
   for await (const piece of readDestination(service, name, { most })) pieces.push(piece);
   return Buffer.concat(pieces);
+}
+
+/** The rows of a compressed CSV file that the first `most` bytes of its log give. */
+async function firstRows(service: Service, output: JobSink, most: number): Promise<Buffer> {
+  const log = (): Chunks => readDestination(service, destinationFileName(output), { most });
+  const encoder = resultEncoder(output.sink);
+  await encoder.scan(log);
+  return Buffer.concat(await Array.fromAsync(encodeRows(encoder, log())));
 }
 
 /** The puts among the first `most` bytes of results in the log of a Parquet or compressed sink, as JSON Lines. */

@@ -174,6 +174,7 @@ export {
   TRANSACTION_BYTES_MAX,
 } from './results/output-driver.ts';
 export {
+  encodeRows,
   type OutputWarning,
   type ResultEncoder,
   resultEncoder,

@@ -17,7 +17,7 @@
  */
 
 import { memoized } from '../core/index.ts';
-import { jobAdapter } from '../upgrade/job/data-formats.ts';
+import { jobAdapter, logsOnlyObjects } from '../upgrade/job/data-formats.ts';
 import { type FieldRef, NO_FIELD } from './endpoint-specs.ts';
 import type { StoredTraits } from './endpoint-traits.ts';
 import { isTable, traitsOf } from './endpoint-traits.ts';
@@ -48,7 +48,7 @@ export interface SinkFeed {
   /** Every sink stores JSON columns that no step can have changed, so their numbers must keep their digits. */
   readonly copiesJson?: true;
   /** There is a single sink, and it also accepts results in this form. */
-  readonly encoding?: ResultEncoding;
+  readonly encoding?: ResultEncoding | 'csv';
   /** With an encoding: the columns by which that sink divides the results among folders. */
   readonly partitionBy?: readonly string[];
   /** The kinds of the sinks, such as `kafka` or `file`. */
@@ -109,8 +109,9 @@ function feedOf(spec: JobSpec, { stage, sinks, readers }: Output): SinkFeed {
   const [first] = sinks;
   const controls = takesControlLines(first); // all sinks of an output agree
   const typed = controls && sinks.some(usesTypes);
-  const mayEncode = typed && sinks.length === 1;
-  const encoding = mayEncode ? resultEncodingOf(first) : undefined;
+  const forwarded = first.stage !== stage;
+  const typedEncoding = typed && sinks.length === 1 ? resultEncodingOf(first) : undefined;
+  const encoding = !(forwarded || controls) && takesRows(first) ? 'csv' : typedEncoding;
   const { partitionBy } = first.sink;
   const infinite = typed && sinks.every(hasColumns);
   const keepsJson = typed && sinks.every(copiesJson);
@@ -137,7 +138,7 @@ function feedOf(spec: JobSpec, { stage, sinks, readers }: Output): SinkFeed {
     ...(sinks.some(({ sink }) => isUpsert(sink)) && { upserts: true }),
     ...(required.size > 0 && { required: [...required] }),
     ...(!controls && jobAdapter(spec).hasControlLines && withoutTypes(sinks)),
-    forwarded: first.stage !== stage,
+    forwarded,
     key: deletionKey(spec, sinks, controls),
   };
 }
@@ -216,6 +217,14 @@ export function resultEncodingOf({ sink }: JobSink): ResultEncoding | undefined 
   // Unless it applies changes or is fed by a query, an upsert sink logs keys, which are read from the JSON.
   const needsKeys = isUpsert(sink) && !sink.apply && !sink.ofQuery;
   return traitsOf(sink).takesCopy && keepsColumns && !needsKeys ? 'copy' : undefined;
+}
+
+/** Whether a sink takes the rows of a query as CSV (`kernels/logged-rows.ts`). */
+function takesRows(output: JobSink): boolean {
+  const { format, header, columns, spreadsheet } = output.sink;
+  const keepsCells = columns.length === 0 && spreadsheet !== true;
+  const logsRecords = format === 'csv' && header !== undefined && logFormat(output) === 'plain';
+  return logsRecords && keepsCells && !logsOnlyObjects(output.spec);
 }
 
 function hasColumns({ sink }: JobSink): boolean {

@@ -22,6 +22,8 @@ import type { LogFormat, ResultEncoding } from '../job/index.ts';
 import { encodingIn, resultsIn } from './encodings.ts';
 
 const LF = 10;
+/** What precedes the first row of an append (`logged-rows.ts`), once it is decoded. */
+const ROW_PLACES = /^\ufffd\{[^\t]*\t/;
 
 export const MARK = 0xff;
 export const KEYED_MARK = 0x5c;
@@ -114,7 +116,7 @@ export function shownResults(
     if (code === CONTROL.types) encoding = encodingIn(text.subarray(at + 2, end));
     else if (code === PUT && encoding === 'parquet')
       shown.push(`${resultsIn(text, at, encoding)} rows as Parquet`);
-    else if (code === PUT) shown.push(line);
+    else if (code === PUT) shown.push(line.replace(ROW_PLACES, ''));
     else if (code === CONTROL.truncate) shown.push(SHOWN_TRUNCATION);
     else if (isResult(code)) shown.push(shownDeletion(line.slice(line.indexOf('\t') + 1)));
   }

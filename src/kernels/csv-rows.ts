@@ -1,5 +1,6 @@
 /**
- * Turns JSON objects, one per line, into the rows of a CSV file (RFC 4180, lines end with LF).
+ * Turns JSON objects, one per line, into the rows of a CSV file (RFC 4180, lines end with LF). Rows that a query has
+ * spelled (`logged-rows.ts`) are copied, unless the file has other columns or another delimiter.
  *
  * 1. Strings are written as they are, numbers with the digits they have, and objects and arrays as
  *    compact JSON. null and a missing field are empty cells.
@@ -21,6 +22,7 @@ import { appendCompact, FieldCursor, FieldPath, hasEscape } from './fields.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 import { member, opensJson } from './json-member.ts';
 import { appendUnescaped } from './json-text.ts';
+import { loggedRuns, RowCells } from './logged-rows.ts';
 
 /** As many as a spreadsheet has, and as a CSV source may have. */
 const COLUMNS_MAX = 16_384;
@@ -79,6 +81,10 @@ export class CsvRows {
   readonly #text = new ByteSink(256);
   readonly #json = new ByteSink(256);
   #hasRecords = false;
+  /** Where the spelled rows have each column. */
+  #places = new Map<Column, number>();
+  /** How many cells they have. */
+  #rowWidth = 0;
   /** The input columns in their order, and the place of the first one (5). */
   #inputs: { readonly names: readonly string[]; readonly start: number } | null = null;
 
@@ -132,17 +138,29 @@ export class CsvRows {
   /** Adds the columns of `lines` without making rows. @throws RESULT_COLUMNS_TOO_MANY */
   scan(lines: Uint8Array): void {
     const { bytes } = bytesOf(lines);
-    for (let at = 0; at < bytes.length;) at = this.#readRecord(bytes, at);
+    for (const { kind, at, end } of loggedRuns(bytes)) {
+      if (kind === 'places') this.#readRecord(bytes, at, end);
+      for (let line = at; kind === 'objects' && line < end;) line = this.#readLine(bytes, line);
+    }
   }
 
   /** The rows of complete lines. @throws RESULT_COLUMNS_TOO_MANY */
   rows(lines: Uint8Array): Uint8Array {
     const from = bytesOf(lines);
+    this.#out.reset(Math.max(SCRATCH_BYTES_KEPT, lines.length));
+    for (const { kind, at, end } of loggedRuns(from.bytes)) {
+      if (kind === 'objects') this.#appendObjects(from, at, end);
+      else if (kind === 'places') this.#readPlaces(from.bytes, at, end);
+      else this.#appendRows(from, at, end);
+    }
+    return this.#out.take();
+  }
+
+  #appendObjects(from: Bytes, first: number, end: number): void {
     const out = this.#out;
     const columns = this.#columns;
-    out.reset(SCRATCH_BYTES_KEPT);
-    for (let at = 0; at < lines.length;) {
-      at = this.#readRecord(from.bytes, at);
+    for (let at = first; at < end;) {
+      at = this.#readLine(from.bytes, at);
       const start = out.length;
       for (let place = 0; place < columns.length; place++) {
         if (place > 0) appendByte(out, this.#delimiter);
@@ -151,16 +169,51 @@ export class CsvRows {
       }
       if (columns.length > 0) this.#endRow(start);
     }
-    return out.take();
   }
 
-  /** Finds the value of each column in the line at `at`; returns the start of the next line. */
-  #readRecord(bytes: Buffer, at: number): number {
+  #readPlaces(bytes: Buffer, at: number, end: number): void {
+    this.#rowWidth = this.#readRecord(bytes, at, end);
+    this.#places = new Map();
+    for (const column of this.#columns.filter((each) => each.at >= 0))
+      this.#places.set(column, Number(bytes.toString('latin1', column.at, column.end)));
+  }
+
+  #appendRows(from: Bytes, first: number, end: number): void {
+    assert(this.#rowWidth > 0, 'the places of the fields precede a spelled row');
+    const out = this.#out;
+    const places = this.#columns.map((column) => this.#places.get(column));
+    const isInOrder = places.length === this.#rowWidth && places.every((place, i) => place === i);
+    if (isInOrder && this.#delimiter === COMMA) {
+      out.append(from, first, end - first);
+      return;
+    }
+    const cells = new RowCells(from);
+    for (let at = first; at < end;) {
+      at = cells.read(at);
+      const start = out.length;
+      for (let i = 0; i < places.length; i++) {
+        if (i > 0) appendByte(out, this.#delimiter);
+        const place = places[i];
+        if (place !== undefined) cells.append(out, place, this.#delimiter);
+      }
+      this.#endRow(start);
+    }
+  }
+
+  /** Reads the object in the line at `at`; returns the start of the next line. */
+  #readLine(bytes: Buffer, at: number): number {
     const end = bytes.indexOf(LF, at);
+    this.#readRecord(bytes, at, end);
+    return end + 1;
+  }
+
+  /** Finds the value of each column in an object; returns the number of its fields. */
+  #readRecord(bytes: Buffer, at: number, end: number): number {
     for (const column of this.#columns) column.at = -1;
     const cursor = this.#cursor.open(bytes, at, end);
     const expected = this.#expected;
-    for (let place = 0; cursor.next(expected[place]?.spelling); place++) {
+    let place = 0;
+    for (; cursor.next(expected[place]?.spelling); place++) {
       if (!cursor.isExpected) expected[place] = this.#fieldAt(bytes, cursor.nameAt, cursor.nameEnd);
       const { column } = expected[place];
       if (column !== null) locate(column, cursor.at, cursor.end);
@@ -174,7 +227,7 @@ export class CsvRows {
     }
     if (!this.#hasRecords) this.#groupInputColumns();
     this.#hasRecords = true;
-    return end + 1;
+    return place;
   }
 
   #fieldAt(bytes: Buffer, at: number, close: number): Field {

@@ -8,8 +8,8 @@
  *   json   {"key":"...","value":"..."}      ; bytes that are not UTF-8 as \udc80 to \udcff
  *
  * Answers of the form `records` have no key but their line: `kv`, `value` and `json` give the line as it is,
- * `tsv` as a single field. A CSV sink logs them as they are, too (`objectsOnly`; see `csv-rows.ts`), except
- * with `columns`, whose rows it logs.
+ * `tsv` as a single field. A CSV sink logs them as they are, too (`objectsOnly`; see `csv-rows.ts` and
+ * `logged-rows.ts`), except with `columns`, whose rows it logs.
  *
  * In a `keyed` log, each line follows its key (escaped as for tsv) and a TAB. The control lines of a Python process
  * (`control-lines.ts`) get the form that the log has for them, and a plain log drops them.
@@ -32,6 +32,7 @@ import { findMember } from './json-member.ts';
 import { appendJsonString } from './json-string.ts';
 import { KeyFields } from './key-fields.ts';
 import { compressedCopy } from './logged-copy.ts';
+import { firstRowIn } from './logged-rows.ts';
 import { absentColumns, UntypedValues } from './result-columns.ts';
 import type { TupleSelection } from './tuple-selection.ts';
 
@@ -39,7 +40,7 @@ export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
   readonly format: SinkFormat;
   /** of records, which are JSON objects; none: they stay as they are */
   readonly columns?: readonly string[];
-  /** every record must be a JSON object */
+  /** every record must be a JSON object, or a row that a query has spelled */
   readonly objectsOnly?: boolean;
   /** For CSV: results with a formula in these columns, or in any if there are none, are rejected (`formulas.ts`). */
   readonly formulaColumns?: readonly string[];
@@ -135,18 +136,20 @@ function formatAnswers(args: FormatSinkArgs): SinkLines | AnswerFault {
   if (bad !== null) return answerFault(args, bad.answer, bad.line);
   const { log = 'plain', controls = false } = args;
   const hasMarks = (controls || log === 'controlled') && answers.bytes.includes(MARK);
+  const hasFields = fieldsTest(args, answers);
   const hasFormula = formulaTest(args, answers);
   const untyped = args.undecidedColumns?.length ? new UntypedValues(args.undecidedColumns) : null;
   if (hasFormula !== null || untyped !== null || hasMarks || !keepsLines(args)) {
     return formatEach(args, answers, new LogWriter(log), {
       hasControls: hasMarks && controls,
+      hasFields,
       hasFormula,
       untyped,
     });
   }
-  const { count, filtered, valueAt, valueEnd } = columns;
-  for (let i = 0; args.objectsOnly === true && i < count; i++) {
-    if (!isObject(answers, valueAt[i], valueEnd[i])) return withoutFields(args, answers, i);
+  const { count, filtered } = columns;
+  for (let i = 0; hasFields !== null && i < count; i++) {
+    if (!hasFields(i)) return withoutFields(args, answers, i);
   }
   const bytes = unsetBytes(args.answers.length);
   bytes.set(args.answers);
@@ -158,6 +161,17 @@ function keepsLines({ form, log, format }: FormatSinkArgs): boolean {
   return form === 'records' && log !== 'keyed' && PLAIN.has(format);
 }
 
+/** Whether answer `i` has the fields that a row needs; null if none are needed. */
+function fieldsTest(args: FormatSinkArgs, { bytes }: Bytes): ((i: number) => boolean) | null {
+  if (args.objectsOnly !== true) return null;
+  const firstRow = args.log === 'keyed' ? bytes.length : firstRowIn(bytes);
+  const { valueAt, valueEnd } = columns;
+  return (i) =>
+    bytes[valueAt[i]] === OPEN_OBJECT
+      ? findMember(bytes, valueAt[i], valueEnd[i], NO_MEMBER)
+      : valueAt[i] >= firstRow;
+}
+
 /** Whether answer `i` has a formula; null if none can have one. */
 function formulaTest(args: FormatSinkArgs, { bytes }: Bytes): ((i: number) => boolean) | null {
   if (args.formulaColumns === undefined) return null;
@@ -165,7 +179,8 @@ function formulaTest(args: FormatSinkArgs, { bytes }: Bytes): ((i: number) => bo
   if (args.objectsOnly === true || args.columns?.length) {
     if (!mayHaveFormula(bytes)) return null;
     const formulas = new RecordFormulas(args.formulaColumns);
-    return (i) => formulas.has(bytes, c.valueAt[i], c.valueEnd[i]);
+    return (i) =>
+      bytes[c.valueAt[i]] === OPEN_OBJECT && formulas.has(bytes, c.valueAt[i], c.valueEnd[i]);
   }
   const isFormula = (at: number, end: number): boolean =>
     runsAsFormula(unescapedLines(bytes.subarray(at, end)).toString('latin1'));
@@ -174,6 +189,7 @@ function formulaTest(args: FormatSinkArgs, { bytes }: Bytes): ((i: number) => bo
 
 interface Checks {
   readonly hasControls: boolean;
+  readonly hasFields: ((i: number) => boolean) | null;
   readonly hasFormula: ((i: number) => boolean) | null;
   readonly untyped: UntypedValues | null;
 }
@@ -182,7 +198,7 @@ function formatEach(
   args: FormatSinkArgs,
   answers: Bytes,
   writer: LogWriter,
-  { hasControls, hasFormula, untyped }: Checks,
+  { hasControls, hasFields, hasFormula, untyped }: Checks,
 ): SinkLines | AnswerFault {
   const isRecord = args.form === 'records';
   const { field, hasKey, ...layout } = isRecord ? bare(args.format) : layouts[args.format];
@@ -223,8 +239,7 @@ function formatEach(
       if (code === PUT) lines += resultsIn(answers.bytes, at, writer.encoding);
       continue;
     }
-    if (args.objectsOnly === true && !isObject(answers, at, end))
-      return withoutFields(args, answers, i);
+    if (hasFields?.(i) === false) return withoutFields(args, answers, i);
     const start = out.length;
     out.append(before, 0, before.bytes.length);
     if (hasKey) field(out, answers, c.keyAt[i], c.keyEnd[i]);
@@ -236,7 +251,7 @@ function formatEach(
       appendByte(LF);
       out.bytes.copyWithin(start + 1, start, out.length - 1);
     }
-    const copied = isVerbatim && isUnmarked ? copyUnmarked(args, answers, i + 1) : 0;
+    const copied = isVerbatim && isUnmarked ? copyUnmarked(answers, i + 1, hasFields) : 0;
     lines += 1 + copied;
     i += copied;
   }
@@ -247,11 +262,11 @@ function formatEach(
 }
 
 /** Copies the records from `first` on that need neither a control line nor an error. Returns their number. */
-function copyUnmarked({ objectsOnly }: FormatSinkArgs, answers: Bytes, first: number): number {
+function copyUnmarked(answers: Bytes, first: number, hasFields: Checks['hasFields']): number {
   const { count, valueAt, valueEnd } = columns;
   let i = first;
   for (; i < count && answers.bytes[valueAt[i]] !== MARK; i++) {
-    if (objectsOnly === true && !isObject(answers, valueAt[i], valueEnd[i])) break;
+    if (hasFields?.(i) === false) break;
   }
   if (i > first) out.append(answers, valueAt[first], valueEnd[i - 1] + 1 - valueAt[first]);
   return i - first;
@@ -340,10 +355,6 @@ class LogWriter {
 function appendByte(byte: number): void {
   out.reserve(1);
   out.bytes[out.length++] = byte;
-}
-
-function isObject({ bytes }: Bytes, at: number, end: number): boolean {
-  return bytes[at] === OPEN_OBJECT && findMember(bytes, at, end, NO_MEMBER);
 }
 
 /** The fault for answer `i`, which has no fields for the columns of a table. */

@@ -71,6 +71,7 @@ from .infer.thresholds import NESTING_MAX, SAMPLE_BYTES
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
 from .plan import FIRST_VERSION, RESULT, SKIP, Input, Operator, Plan, Spelling, Table
 from .plan_exchanges import KEYED, MERGE, READ, SCAN
+from .read.csv_results import CSV, with_places
 from .read.decimal_commas import COMMAS_IN_TEXT
 from .read.empty_columns import with_nulls
 from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, merged_given, rounds_given

@@ -17,6 +17,8 @@ export interface KeyStamp {
   readonly hasTextKeys?: boolean | undefined;
 }
 
+const PYTHON_API_WITHOUT_ROWS = 7;
+
 export const CURRENT_STAMP: Stamp = { dataFormat: 4 };
 
 export function stampOf({ dataFormat }: Stamp): Stamp {
@@ -73,6 +75,15 @@ const SOURCE_UP_TO_FORMAT_3: SourceAdapter = {
 
 export function sourceAdapter({ dataFormat }: Stamp): SourceAdapter {
   return dataFormat === undefined ? SOURCE_UP_TO_FORMAT_3 : CURRENT_SOURCE;
+}
+
+/** Whether an earlier release may read the logs of this job's CSV sinks, and would take each line for a JSON object. */
+export function logsOnlyObjects({
+  pythonApi = 0,
+}: {
+  readonly pythonApi?: number | undefined;
+}): boolean {
+  return pythonApi <= PYTHON_API_WITHOUT_ROWS;
 }
 
 /** Whether the keys in a sink's log are spelled as in its results, so that 1 and 1.0 are two. */

@@ -27,7 +27,7 @@ from ...formats.exact_json import JSON_NULL
 from ...formats.typed_results import TypedResults, UnrepresentableError
 from ...formats.values import Digits, JsonWriter
 from ...graph.query import OPTIONS
-from ...sql.api import with_nulls
+from ...sql.api import CSV, with_nulls, with_places
 from ..chunk import CHUNK_RECORDS, Chunk
 from ..context import UnsupportedError
 from ..operator import Operator
@@ -192,7 +192,7 @@ class OutputWriter:
 
     @property
     def encoding(self) -> str:
-        """'parquet' or 'copy' if all consumers take it, or '' for JSON. A tap, which shows live records, needs JSON."""
+        """The one that all consumers take, or '' for JSON. A tap, which shows live records, needs JSON."""
         return self._encoding if self._operator.context.tap is None else ''
 
     @property
@@ -244,6 +244,9 @@ class OutputWriter:
         if lines.kind == 'preview':
             if self.rekeyed:
                 self._write_preview(lines.data)
+        elif lines.encoding == CSV:
+            for sink in self._consumers.appending:
+                sink.write_lines(lines.count, with_places(lines.data, list(self._plan.columns)), '')
         elif lines.encoding:
             for sink in (*self._consumers.upserting, *self._consumers.appending):
                 # A pass-through stage numbers lines, and a piece of Parquet is a single line.

@@ -167,7 +167,7 @@ class NumberedRows:
             return None
         if is_too_long or not partitions:
             query = f'SELECT {json_object(written_fields(self._plan))} {rows}'
-            pieces = [lines.of(self._output, False) for lines in read_lines(self._database, query, is_small=True)]
+            pieces = [lines.of(self._output) for lines in read_lines(self._database, query, is_small=True)]
         assert sum(lines.count for lines in pieces) == count, 'the rows have not moved'
         return pieces
 

@@ -69,9 +69,9 @@ class Lines:
     # If set, `data` has the rows in this form instead of as JSON; see native-proto/batch.md.
     encoding: str = ''
 
-    def of(self, output: int, is_copy: bool) -> Lines:
-        """With `is_copy`, the rows are from `copy_row`. Keys are always JSON."""
-        return replace(self, output=output, encoding='copy' if is_copy and self.kind == 'put' else self.encoding)
+    def of(self, output: int, encoding: str = '') -> Lines:
+        """With an `encoding`, the rows are spelled in it. Keys are always JSON."""
+        return replace(self, output=output, encoding=encoding if self.kind == 'put' else '')
 
 
 def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
@@ -259,15 +259,17 @@ def copy_row(plan: Plan) -> str | None:
         elif kind == 'string':
             cells.append(_escaped(f'{value}::VARCHAR'))
         else:
-            cells.append(_unquoted(value, duck))
+            cells.append(unquoted(value, duck))
     return 'concat({})'.format(', chr(9), '.join(rf"coalesce({cell}, '\N')" for cell in cells))
 
 
-def _unquoted(value: str, duck: DuckType) -> str:
+def unquoted(value: str, duck: DuckType) -> str:
     """`json_text` without quotes. Removing them would take as long as printing, so the usual types never get any."""
     kind = duck[0]
     if kind in INTEGERS or kind.startswith('DECIMAL'):
         return json_text(value, duck)
+    if kind in ('BOOLEAN', 'DATE', 'TIME', 'UUID'):
+        return f'{value}::VARCHAR'
     if kind in ('DOUBLE', 'FLOAT'):
         return _float_text(value, kind, quote='')
     if kind.startswith('TIMESTAMP'):
@@ -375,12 +377,12 @@ def read_lines(database: Database, query: str, is_small: bool) -> Iterator[Lines
 
 
 class NumberedLines:
-    """The lines of one output, for reading them in parts. With `is_copy`, the query uses `copy_row`."""
+    """The lines of one output, for reading them in parts. The query spells rows in `encoding`, or else as JSON."""
 
-    def __init__(self, database: Database, query: str, output: int, is_copy: bool) -> None:
+    def __init__(self, database: Database, query: str, output: int, encoding: str) -> None:
         self._database = database
         self._output = output
-        self._is_copy = is_copy
+        self._encoding = encoding
         self.count = database.run(f'CREATE OR REPLACE TEMP TABLE lines{output} AS {query}')
         self._bytes = int(database.value(f'SELECT coalesce(sum(strlen(line)), 1)::BIGINT FROM lines{output}'))
 
@@ -391,7 +393,7 @@ class NumberedLines:
         left = 2 * size
         rows = f'FROM lines{self._output} WHERE rowid >= {start} AND rowid < {end}'
         for lines in pieces_of(*_copied(self._database, rows), PIECE_BYTES):
-            yield lines.of(self._output, self._is_copy)
+            yield lines.of(self._output, self._encoding)
             left -= len(lines.data)
             if left <= 0:
                 return

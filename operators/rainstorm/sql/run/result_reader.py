@@ -3,7 +3,7 @@
 The *next results* are the rows of the result store that have been flushed but not yet handed out. They are encoded as:
 
     Parquet row groups   if the sink takes them, and there are enough rows for a group
-    the text of COPY     if the sink takes it, and there are more than a few rows
+    CSV or COPY's text   if the sink takes it, and there are more than a few rows
     JSON Lines           otherwise
 
 Results that are too large for one commit are *numbered*, and leave in *parts* of about `part_bytes`. `Progress.sent`
@@ -19,6 +19,7 @@ from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.text import commas, variable
 from ..plan import RESULT, Plan
+from ..read.csv_results import CSV, csv_row
 from ..read.empty_columns import has_value
 from ..read.few_results import ROWS_MAX, are_few, read_few
 from ..read.members import column_of_path
@@ -35,6 +36,8 @@ from ..read.results import (
     read_lines,
 )
 from .state import State
+
+_LINE_ENCODINGS = {'copy': copy_row, CSV: csv_row}
 
 
 class ResultReader:
@@ -117,7 +120,7 @@ class ResultReader:
             return
         progress = self._state.progress
         plan = self._outputs[output]
-        row = self._copy_row(output, form.encoding)
+        row = self._encoded_row(output, form.encoding)
         if progress.released and are_few(plan, form.kind, progress.unreleased):
             with self._state.keeping_plans():
                 found = read_few(self._database, plan, form.kind, self.next_results, self._plan.rows_of_output(output))
@@ -125,16 +128,17 @@ class ResultReader:
             is_small = progress.unreleased <= ROWS_AT_ONCE or self.small_flush == progress.flushed
             found = read_lines(self._database, self._lines_query(output, form, row), is_small)
         for lines in found:
-            yield lines.of(output, bool(row))
+            yield lines.of(output, form.encoding if row else '')
 
     def _numbered_lines(self, output: int, form: ResultForm) -> NumberedLines:
-        row = self._copy_row(output, form.encoding)
-        return NumberedLines(self._database, self._lines_query(output, form, row), output, bool(row))
+        row = self._encoded_row(output, form.encoding)
+        return NumberedLines(self._database, self._lines_query(output, form, row), output, form.encoding if row else '')
 
-    def _copy_row(self, output: int, encoding: str) -> str | None:
-        """An expression for a result as COPY's text. None if it goes as JSON."""
-        are_many = self._state.progress.unreleased > ROWS_MAX  # a table parses a few rows anyway
-        return copy_row(self._outputs[output]) if encoding == 'copy' and are_many else None
+    def _encoded_row(self, output: int, encoding: str) -> str | None:
+        """An expression for a result as a line in this encoding. None if it goes as JSON."""
+        are_many = self._state.progress.unreleased > ROWS_MAX  # a sink parses a few rows in no time
+        spell = _LINE_ENCODINGS.get(encoding)
+        return spell(self._outputs[output]) if spell and are_many else None
 
     def _lines_query(self, output: int, form: ResultForm, row: str | None) -> str:
         is_repeatable = self._state.progress.sent is not None
