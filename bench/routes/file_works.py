@@ -169,6 +169,10 @@ def query_to_parquet(job: Job) -> Outcome:
     return _query(job, f"FROM '{job.orders('orders.parquet', 1_000_000)}'", 'out.parquet')
 
 
+def query_to_csv(job: Job) -> Outcome:
+    return _query(job, f"FROM '{job.orders('orders.parquet', 1_000_000)}'", 'out.csv')
+
+
 def json_results_to_parquet(job: Job) -> Outcome:
     """A column of a rarer type makes the query log JSON."""
     source = job.orders('orders.parquet', 500_000)

@@ -181,7 +181,8 @@ SERVERS = [
         'source.takesCopy && hasSuitableSize && !needsNotes',
         'false',
     ),
-    Route('write-copy', 'parquet_to_postgres', 'sql/run/result_reader.py', 'copy_row(self._outputs[output])', 'None'),
+    Route('write-copy', 'parquet_to_postgres', 'sql/run/result_reader.py', "'copy': copy_row", "'copy': None"),
+    Route('write-csv', 'query_to_csv', 'sql/run/result_reader.py', 'CSV: csv_row', 'CSV: None'),
     Route('mirror-text', 'mirrored_updates', 'runtime/runner.py', 'sink.take_text(source, data, count)', 'False'),
     Route('key-list', 'server_view', 'views/refresh/filter-forms.ts', "await costOf('list')", 'Infinity', is_wall=True),
     Route(

@@ -28,7 +28,8 @@ import { loggedRuns, RowCells } from './logged-rows.ts';
 const COLUMNS_MAX = 16_384;
 /** Unselected fields that are remembered for suggestions. */
 const OTHER_FIELDS_MAX = 1000;
-const SCRATCH_BYTES_KEPT = 1024 * 1024;
+/** Enough for the rows of an append. */
+const SCRATCH_BYTES_KEPT = 4 * 1024 * 1024;
 const TAB = 9;
 const LF = 10;
 const SPACE = 32;
@@ -147,7 +148,7 @@ export class CsvRows {
   /** The rows of complete lines. @throws RESULT_COLUMNS_TOO_MANY */
   rows(lines: Uint8Array): Uint8Array {
     const from = bytesOf(lines);
-    this.#out.reset(Math.max(SCRATCH_BYTES_KEPT, lines.length));
+    this.#out.reset(SCRATCH_BYTES_KEPT);
     for (const { kind, at, end } of loggedRuns(from.bytes)) {
       if (kind === 'objects') this.#appendObjects(from, at, end);
       else if (kind === 'places') this.#readPlaces(from.bytes, at, end);

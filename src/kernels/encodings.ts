@@ -60,11 +60,17 @@ export function countExtraGroupRows(answers: Uint8Array): number {
   return extraRows;
 }
 
+/** `count` results, as the log takes them. */
+export interface EncodedAppend {
+  readonly count: number;
+  readonly bytes: Uint8Array;
+}
+
 /**
  * An answer that has only encoded puts needs no formatting, and compressing it would cost more than writing it. It is
  * cut into appends, because a reader of the log gets whole appends. Empty for any other answer.
  */
-export function encodedAppends(answers: Uint8Array): { count: number; bytes: Uint8Array }[] {
+export function encodedAppends(answers: Uint8Array): EncodedAppend[] {
   const text = Buffer.from(answers.buffer, answers.byteOffset, answers.length);
   const has = (part: string, at: number) => text.toString('latin1', at, at + part.length) === part;
   const appends = [];
@@ -76,19 +82,25 @@ export function encodedAppends(answers: Uint8Array): { count: number; bytes: Uin
       encoding === 'copy' ? text.indexOf(TYPES[0], puts, 'latin1') : text.indexOf(LF, puts) + 1;
     if (afterPuts <= puts || !has(NO_TYPES, afterPuts)) return [];
     end = afterPuts + NO_TYPES.length;
-    for (let from = puts, to = puts; from < afterPuts; from = to) {
-      to = text.indexOf(LF, Math.min(from + APPEND_BYTES, afterPuts - 1)) + 1;
-      const count =
-        encoding === 'copy' ? skipLines(text, from, to, to).count : resultsIn(text, from, encoding);
-      const parts = [
-        text.subarray(start, puts),
-        text.subarray(from, to),
-        text.subarray(afterPuts, end),
-      ];
-      appends.push({ count, bytes: Buffer.concat(parts) });
+    const [head, tail] = [text.subarray(start, puts), text.subarray(afterPuts, end)];
+    for (const lines of cutIntoAppends(text.subarray(puts, afterPuts))) {
+      const count = encoding === 'copy' ? countLines(lines) : resultsIn(lines, 0, encoding);
+      appends.push({ count, bytes: Buffer.concat([head, lines, tail]) });
     }
   }
   return appends;
+}
+
+/** Complete lines, in pieces of the usual size of an append. */
+export function* cutIntoAppends(lines: Buffer): Generator<Buffer> {
+  for (let from = 0, to = 0; from < lines.length; from = to) {
+    to = lines.indexOf(LF, Math.min(from + APPEND_BYTES, lines.length - 1)) + 1;
+    yield lines.subarray(from, to);
+  }
+}
+
+export function countLines(lines: Buffer): number {
+  return skipLines(lines, 0, lines.length, lines.length).count;
 }
 
 /** The file in a put of the encoding `parquet`. Only what is read gets decoded, so its footer alone costs little. */

@@ -68,6 +68,7 @@ export {
 export { KeyFields } from './key-fields.ts';
 export { atOffset, offsetOf, UTC_OFFSET } from './key-values.ts';
 export { LatestLines } from './latest-lines.ts';
+export { rowAppends } from './logged-rows.ts';
 export { type MergeArgs, type MergePart, mergeBlocks } from './merge-blocks.ts';
 export { encodeRowGroup, type LeafChunk, type RowGroup } from './parquet/row-group.ts';
 export type { ColumnShape } from './parquet/shredder.ts';

@@ -11,7 +11,8 @@
  */
 import { MARK } from './control-lines.ts';
 import { appendCsv, appendUnquoted, columnEnd, isQuoted } from './csv-field.ts';
-import { ByteSink, type Bytes } from './growable.ts';
+import { countLines, cutIntoAppends, type EncodedAppend } from './encodings.ts';
+import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 
 const TAB = 9;
 const LF = 10;
@@ -46,6 +47,23 @@ export function* loggedRuns(bytes: Buffer): Generator<LoggedRun> {
     end = beforeObject < 0 ? nextMark : at + beforeObject + 1;
     yield { kind: 'rows', at, end };
   }
+}
+
+/** Like `encodedAppends`, for an answer that has only rows. Empty for any other answer. */
+export function rowAppends(answers: Uint8Array): EncodedAppend[] {
+  const { bytes } = bytesOf(answers);
+  const appends: EncodedAppend[] = [];
+  let head: Buffer | null = null;
+  for (const { kind, at, end } of loggedRuns(bytes)) {
+    if (kind === 'places') {
+      head = bytes.subarray(at - 1, end + 1);
+      continue;
+    }
+    if (kind === 'objects' || head === null) return [];
+    for (const rows of cutIntoAppends(bytes.subarray(at, end)))
+      appends.push({ count: countLines(rows), bytes: Buffer.concat([head, rows]) });
+  }
+  return appends;
 }
 
 /** Where the first row of an answer starts (1); its length if it has only objects. */

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { ByteSink, CsvRows, formatSink, TextCells } from '../../src/kernels/index.ts';
+import { ByteSink, CsvRows, formatSink, rowAppends, TextCells } from '../../src/kernels/index.ts';
 
 type Options = Partial<ConstructorParameters<typeof CsvRows>[0]>;
 
@@ -117,4 +117,63 @@ test('the sink kernel lets only JSON objects into the log of a CSV sink', (t) =>
   t.like(sink('{"a": 1}'), { kind: 'ok', lines: 2 });
   for (const line of ['', 'text', '[1]', '{a}', '{"a": 1} x'])
     t.like(sink(line), { lacksFields: true, line });
+});
+
+const PLACES = '\xff{"id":0,"note":1}\t';
+
+function convertSpelled(log: string, options: Options = {}): string {
+  const defaults = { columns: [], isSelection: false, inputHeaders: [], escapesFormulas: false };
+  const rows = new CsvRows({ ...defaults, ...options });
+  const lines = log.split(/(?<=\n)/).map((line) => Buffer.from(line, 'latin1'));
+  rows.scan(Buffer.concat(lines));
+  const whole = Buffer.concat([rows.header(), rows.rows(Buffer.concat(lines))]).toString();
+  const byLine = Buffer.concat([rows.header(), ...lines.map((line) => rows.rows(line))]).toString();
+  return whole === byLine ? whole : `${whole} differs from ${byLine}`;
+}
+
+test('rows that a query has spelled fit the columns and the delimiter of the file', (t) => {
+  const log = `${PLACES}1,"a,""b"""\n2,c;d\n{"id":3,"note":"e\\nf"}\n4,\n${PLACES},"{g,"\n`;
+  t.is(convertSpelled(log), 'id,note\n1,"a,""b"""\n2,c;d\n3,"e\nf"\n4,\n,"{g,"\n');
+  t.is(
+    convertSpelled(log, { delimiter: ';' }),
+    'id;note\n1;"a,""b"""\n2;"c;d"\n3;"e\nf"\n4;\n;{g,\n',
+  );
+  t.is(
+    convertSpelled(`${PLACES}1,a\n\xff{"note":0,"size":1,"id":2}\tb,9,2\n`, { columns: ['old'] }),
+    'old,id,note,size\n,1,a,\n,2,b,9\n',
+  );
+  t.is(
+    convertSpelled(`${PLACES}1,a\n2,\n`, { columns: ['note'], isSelection: true }),
+    'note\na\n""\n',
+  );
+});
+
+test('the sink kernel takes spelled rows only after their places, and judges only objects', (t) => {
+  const sink = (answers: string) =>
+    formatSink({
+      answers: Buffer.from(answers, 'latin1'),
+      count: 3,
+      skip: 0,
+      form: 'records',
+      format: 'value',
+      objectsOnly: true,
+      formulaColumns: [],
+    });
+  const formula = '{"id":2,"note":"=A1"}';
+  t.like(sink(`${PLACES}1,"a,""=b"""\n${formula}\n3,c\n`), {
+    bytes: new Uint8Array(Buffer.from(`${PLACES}1,"a,""=b"""\n3,c\n`, 'latin1')),
+    lines: 2,
+    rejected: [new Uint8Array(Buffer.from(formula))],
+  });
+  t.like(sink(`1,a\n${PLACES}2,b\n`), { lacksFields: true, line: '1,a' });
+});
+
+test('each append of spelled rows begins with their places', (t) => {
+  const row = `1,${'x'.repeat(997)}\n`;
+  const appends = rowAppends(Buffer.from(PLACES + row.repeat(1500), 'latin1'));
+  t.deepEqual(
+    appends.map(({ count, bytes }) => [count, Buffer.from(bytes).toString('latin1')]),
+    [1049, 451].map((count) => [count, PLACES + row.repeat(count)]),
+  );
+  t.deepEqual(rowAppends(Buffer.from(`${PLACES}1,a\n{"id":2}\n`, 'latin1')), []);
 });

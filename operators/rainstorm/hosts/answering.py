@@ -111,7 +111,7 @@ class Answering(StateFrames):
             members['overheadMs'] = round(1000 * (self._overhead - reported + self._state_cost.seconds))
         self.connection.write('results', b''.join(data), **members)
         size = sum(map(len, data))
-        self._combination.answered(size, result_bytes=size - members.get('state', 0))
+        self._combination.answered(size, result_bytes=size - members.get('state', 0), is_divided='postponed' in members)
         self._answered += records
         self._marks = context.texts = 0
         context.is_unmatched = False

@@ -88,12 +88,15 @@ class Combination:
             return SCAN_BACKLOG_SECONDS
         return BACKLOG_SECONDS if is_in_transaction or self._bytes >= BACKLOG_BYTES else 0
 
-    def answered(self, size: int, result_bytes: int) -> None:
+    def answered(self, size: int, result_bytes: int, is_divided: bool = False) -> None:
         """Start again after an answer, which shows how much input the next one has room for.
 
-        It had `size` bytes, of which `result_bytes` were results and the rest was state.
+        It had `size` bytes, of which `result_bytes` were results and the rest was state. If its flush `is_divided`,
+        most of its output is still to come.
         """
-        if self._bytes:
+        if self._bytes and is_divided:
+            self._bytes_max = self._bytes // 2
+        elif self._bytes:
             by_output = OUTPUT_BYTES_MAX * self._bytes // max(size, 1)
             by_results = self._result_bytes_max * self._bytes // max(result_bytes, 1)
             self._bytes_max = min(by_output, by_results)

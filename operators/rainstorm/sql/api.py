@@ -196,6 +196,7 @@ __all__ = [
     'BYTES',
     'CHANGES',
     'COMMAS_IN_TEXT',
+    'CSV',
     'CSV_OBJECTS',
     'DECIMAL_DIGITS_MAX',
     'DECLARED',
@@ -396,5 +397,6 @@ __all__ = [
     'with_kept_slots',
     'with_nulls',
     'with_partition',
+    'with_places',
     'without_gained',
 ]

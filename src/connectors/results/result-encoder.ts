@@ -2,8 +2,8 @@
  * Turns the lines of a job's output log into the bytes of its output file.
  *
  * For most sinks they are the same. A CSV sink behind a Python stream (`sink.header`) logs JSON
- * objects instead, and its header and rows are derived here. So tasks need not agree on columns,
- * a cell may have line breaks, and every process derives the same file after any crash.
+ * objects or the rows of a query, and its header and rows are derived here. So tasks need not agree
+ * on columns, a cell may have line breaks, and every process derives the same file after any crash.
  */
 import { type JobSpec, type JobWarning, type SinkSpec, suggest } from '../../job/index.ts';
 import { ByteSink, CsvRows, TextCells } from '../../kernels/index.ts';

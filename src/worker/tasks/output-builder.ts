@@ -19,6 +19,7 @@ import {
   countExtraGroupRows,
   encodedAppends,
   mergeBlocks,
+  rowAppends,
   type TupleRoutes,
 } from '../../kernels/index.ts';
 import { hasSections, type NamedCount } from '../../operator/index.ts';
@@ -81,6 +82,7 @@ export class OutputBuilder {
   readonly #isPassThrough: boolean;
   readonly #sendsControls: boolean;
   readonly #sendsRowGroups: boolean;
+  readonly #sendsCsv: boolean;
 
   constructor(context: TaskContext, options: OutputBuilderOptions) {
     const { plan, attempt } = context;
@@ -92,6 +94,7 @@ export class OutputBuilder {
     this.#isPassThrough = protocol === 'none';
     this.#sendsControls = feeds.some(({ controls }) => controls);
     this.#sendsRowGroups = feeds.some(({ encoding }) => encoding === 'parquet');
+    this.#sendsCsv = feeds.some(({ encoding }) => encoding === 'csv');
   }
 
   /** @throws OPERATOR_PROTOCOL, RESULT_LACKS_KEY, RESULT_UNTYPED, RESULT_WITHOUT_FIELDS */
@@ -151,7 +154,8 @@ export class OutputBuilder {
   async #formatForSink(answered: Answered, shape: SinkShape): Promise<BuiltOutputs> {
     const { answers, count: inputCount } = answered;
     const mayBeEncoded = shape.controls && shape.log === 'controlled';
-    const encoded = mayBeEncoded ? encodedAppends(answers) : [];
+    const cutEncoded = this.#sendsCsv ? rowAppends : encodedAppends;
+    const encoded = mayBeEncoded || this.#sendsCsv ? cutEncoded(answers) : [];
     if (encoded.length > 0) {
       // The operator has already encoded the results for this sink.
       const outputs = encoded.map((append) => ({ port: 0, ...append }));

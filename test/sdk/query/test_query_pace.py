@@ -90,6 +90,12 @@ class Pace(unittest.TestCase):
         commit()  # the first answer is never shared
         self.assertEqual(commit(), [4])
 
+    def test_a_divided_flush_makes_the_next_one_smaller_although_its_first_answer_is_small(self):
+        combination = combining.Combination(is_allowed=True)
+        combination.add(8 << 20)
+        combination.answered(1 << 20, result_bytes=0, is_divided=True)
+        self.assertEqual([combination.add(3 << 20), combination.add(3 << 20)], [True, False])
+
     def test_answers_for_a_database_server_start_small_unless_they_hold_only_state(self):
         def mebibytes_of_answers(feeds_server, has_results):
             combination = combining.Combination(is_allowed=True, feeds_server=feeds_server)

@@ -1,7 +1,7 @@
 """Lets DuckDB spell results as the rows of a CSV file, which the engine then only copies (src/kernels/logged-rows.ts).
 
-A cell has the text that the engine would take from the result's JSON. A result stays JSON if one of its texts has a line
-break or starts like a formula, so the rules for those are only in the engine.
+A cell has the text that the engine would take from the result's JSON. A result stays JSON if one of its texts has a
+line break or starts like a formula, so the rules for those are only in the engine.
 """
 
 from __future__ import annotations

@@ -120,7 +120,7 @@ class ResultReader:
             return
         progress = self._state.progress
         plan = self._outputs[output]
-        row = self._encoded_row(output, form.encoding)
+        row = self.encoded_row(output, form.encoding)
         if progress.released and are_few(plan, form.kind, progress.unreleased):
             with self._state.keeping_plans():
                 found = read_few(self._database, plan, form.kind, self.next_results, self._plan.rows_of_output(output))
@@ -131,10 +131,10 @@ class ResultReader:
             yield lines.of(output, form.encoding if row else '')
 
     def _numbered_lines(self, output: int, form: ResultForm) -> NumberedLines:
-        row = self._encoded_row(output, form.encoding)
+        row = self.encoded_row(output, form.encoding)
         return NumberedLines(self._database, self._lines_query(output, form, row), output, form.encoding if row else '')
 
-    def _encoded_row(self, output: int, encoding: str) -> str | None:
+    def encoded_row(self, output: int, encoding: str) -> str | None:
         """An expression for a result as a line in this encoding. None if it goes as JSON."""
         are_many = self._state.progress.unreleased > ROWS_MAX  # a sink parses a few rows in no time
         spell = _LINE_ENCODINGS.get(encoding)

@@ -228,7 +228,7 @@ class View(ViewInput):
             self._encoded = self._reader.row_groups_for_one_commit(self.result_forms, PART_BYTES)
             if self._encoded:
                 return
-        label_bytes = sum(map(len, self._plan.columns)) if self._has_results else None
+        label_bytes = self._label_bytes() if self._has_results else None
         added = sum(added_rows(state, counts).values())
         fits = before.flushed and is_small(self._database, state, before, added, label_bytes or 0, PART_BYTES)
         if not fits and (rows := divided(state, counts, label_bytes, PART_BYTES)):
@@ -236,6 +236,11 @@ class View(ViewInput):
             progress.sent = 0
         else:
             self._reader.small_flush = progress.flushed
+
+    def _label_bytes(self) -> int:
+        """What the column names add to each result. Only JSON repeats them."""
+        rows = [self._reader.encoded_row(output, form.encoding) for output, form in enumerate(self.result_forms)]
+        return 0 if rows and all(rows) else sum(map(len, self._plan.columns))
 
     @property
     def _has_results(self) -> bool:
