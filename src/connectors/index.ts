@@ -233,6 +233,8 @@ export {
 } from './text/file-spec.ts';
 export { firstLines } from './text/first-lines.ts';
 export { blankLocalRange, readLocalRange } from './text/local-ranges.ts';
+export { recordRuns } from './text/record-runs.ts';
+export { RenamedKeys } from './text/renamed-keys.ts';
 export { SourceText, type TextExtent } from './text/source-text.ts';
 export { extentOf } from './text/text-extent.ts';
 export { hasCrc, type TextPosition } from './text/text-identity.ts';

@@ -80,6 +80,8 @@ const sourceTable = z.strictObject({
 const fileColumns = z.strictObject({
   /** The columns that the user allows a file to lack. `*` stands for all. */
   optional: texts.optional(),
+  /** The paths of the members of JSON objects that the query names. */
+  members: z.array(texts).readonly().optional(),
   /** The Parquet columns that the first file lacks. */
   later: texts.optional(),
   /** A new Parquet column or member would not show in the results. */

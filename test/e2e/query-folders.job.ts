@@ -1,5 +1,5 @@
 /** For a query, a folder is the union of its files. */
-import { renameSync, utimesSync } from 'node:fs';
+import { renameSync, rmSync, utimesSync } from 'node:fs';
 import test from 'ava';
 import { withLaterColumns } from '../../src/job-compiler/resolve/folder-schemas.ts';
 import { Place } from './helpers/place.ts';
@@ -244,4 +244,33 @@ test.serial('a JSON key that a file has renamed is refused, but a sparse one is 
     write('2', ...rows);
     t.is(await total(), '{"n":11}\n');
   }
+});
+
+test.serial('a followed folder fails at a file that has renamed a member', async (t) => {
+  const place = new Place(t);
+  const arrive = (name: string, ...items: object[]): void => {
+    place.write(name, items.map((item) => `${JSON.stringify({ items: [item] })}\n`).join(''));
+    renameSync(place.path(name), place.path(`in/${name}`));
+  };
+  const query = (from: string) => place.write('copy.sql', `SELECT items[1].n AS n FROM ${from}`);
+  place.write('in/.keep', '');
+  arrive('1.jsonl', { id: 1, n: 5 }, { id: 2, n: 6 });
+  query("'in'");
+  const run = ['run', 'copy.sql', '--follow', '-o', 'out.jsonl'];
+  const running = place.start(run);
+  await place.untilLines(2, 'out.jsonl');
+  arrive('2.jsonl', { key: 3, n: 7 }, { key: 4, n: 8 }); // the query does not read `id`
+  await place.untilLines(4, 'out.jsonl');
+  rmSync(place.path('in/1.jsonl'));
+  arrive('3.jsonl', { key: 5, m: 9 }, { key: 6, m: 10 });
+  const renamed = /3\.jsonl has the key items\.m where other files of its source have items\.n/;
+  t.regex((await running.ended).stderr, renamed);
+  t.regex((await place.run(run)).stderr, renamed);
+  query("source('in', optional := 'items.n')");
+  const resumed = place.start(run);
+  await place.untilLines(6, 'out.jsonl');
+  await place.done(t, ['stop', 'copy']);
+  await resumed.ended;
+  const values = place.lines('out.jsonl').map((line) => JSON.parse(line).n);
+  t.deepEqual(values, [5, 6, 7, 8, null, null]);
 });

@@ -278,7 +278,7 @@ def _file_columns(graph: Graph, node: Query, binding: Binding, head: Head) -> He
         name = graph.names[table.node]
         is_read = bool(binding.plan.used.get(table.name))
         facts = head['sources'].get(name, {})
-        if table.name in specs and (rules := file_columns(table, specs[table.name], is_read, facts)):
+        if table.name in specs and (rules := file_columns(node.text, table, specs[table.name], is_read, facts)):
             found[name] = rules
     return found
 

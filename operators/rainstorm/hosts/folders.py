@@ -18,6 +18,7 @@ from ..sql.api import (
     Alternative,
     common_type,
     infer_columns,
+    named_members,
     text_uses,
     with_alternative,
     with_guessed,
@@ -145,7 +146,7 @@ def add_filename(table: TableInput, schema: Schema, facts: Facts) -> None:
         schema.take_columns({**schema.types.kinds, FILENAME: 'string'})
 
 
-def file_columns(table: TableInput, spec: Input, is_read: bool, facts: Facts) -> dict[str, Any]:
+def file_columns(sql: str, table: TableInput, spec: Input, is_read: bool, facts: Facts) -> dict[str, Any]:
     """How the columns of a file may differ from those of the others (`connectors/text/file-columns.ts`).
 
     `is_read` is false if the query only counts the rows.
@@ -154,6 +155,7 @@ def file_columns(table: TableInput, spec: Input, is_read: bool, facts: Facts) ->
     may_lack_any = facts.get('isFolder') and (not is_read or facts.get('logged'))  # a table's log declares its columns
     members = {
         'optional': ['*'] if may_lack_any else table.optional,
+        'members': named_members(sql, spec.columns) if facts.get('isFolder') and not facts.get('types') else [],
         'later': sorted({name for columns in others for name in columns}.difference(first)),
         'ignoresNew': bool(facts.get('isFolder') and facts.get('types')) and (spec.is_closed or not spec.known_fields),
     }

@@ -88,6 +88,7 @@ from .read.watched_values import watchable_columns
 from .read.wider_types import common_type, is_number
 from .script.loads import Load
 from .uses.column_uses import TableUses, Uses, cast_columns, names_reaching, text_uses
+from .uses.named_members import named_members
 from .uses.query_index import index_of
 
 if TYPE_CHECKING:
@@ -325,6 +326,7 @@ __all__ = [
     'can_convert',
     'can_give_types',
     'cast_columns',
+    'named_members',
     'names_reaching',
     'check_function_names',
     'choose',

@@ -4,10 +4,12 @@
  */
 import type { Timer } from '../../core/index.ts';
 import { routeLines } from '../external/route-lines.ts';
+import { listedKeys } from '../sets/listed-keys.ts';
 import type { Source, SourceEnd, SourceOptions, SourceStep } from '../source.ts';
+import type { OpenFile, RenamedKeys } from '../text/renamed-keys.ts';
 import { READ_BYTES } from '../text/text-buffer.ts';
 import type { TextPosition } from '../text/text-identity.ts';
-import { TextSource } from '../text/text-source.ts';
+import { type SetFile, TextSource } from '../text/text-source.ts';
 import type { ObjectInput } from './object-input.ts';
 import type { ObjectList } from './object-list.ts';
 
@@ -29,6 +31,7 @@ export class ObjectSource implements Source {
   position: ObjectPosition;
   readonly #task: SourceOptions;
   readonly #list: ObjectList;
+  readonly #keys: RenamedKeys<SetFile>;
   readonly #ahead = new Map<number, ObjectInput>();
   #current: TextSource | null = null;
   #bytesBefore: number;
@@ -39,6 +42,7 @@ export class ObjectSource implements Source {
     this.position = (task.from as ObjectPosition | null) ?? { file: 0, records: 0, text: null };
     this.#task = task;
     this.#list = list;
+    this.#keys = listedKeys(task, (file) => list.open(file, { isOneOfMany: false }));
     this.#bytesBefore = this.#bytesOf(this.position.file);
   }
 
@@ -111,7 +115,9 @@ export class ObjectSource implements Source {
     }
     const content = this.#ahead.get(number) ?? null;
     this.#ahead.delete(number);
-    const source = await TextSource.open({ ...this.#task, from }, { ...files[number], content });
+    const checkKeys = (open: OpenFile) => this.#keys.check(files[number], files, open);
+    const file = { ...files[number], content, checkKeys };
+    const source = await TextSource.open({ ...this.#task, from }, file);
     if (files[number].identity.size > READ_BYTES) source.readAtATime(READ_BYTES);
     return source;
   }

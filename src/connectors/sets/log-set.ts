@@ -29,7 +29,9 @@ import {
 } from '../source.ts';
 import { NO_FILE } from '../source-input.ts';
 import { Splits } from '../splits.ts';
+import type { RenamedKeys } from '../text/renamed-keys.ts';
 import { tableFiles } from './list-files.ts';
+import { listedKeys } from './listed-keys.ts';
 import {
   type FileLook,
   type ListedLog,
@@ -61,6 +63,8 @@ interface OpenLog {
   readonly number: number;
   readonly source: FollowedSource;
   records: number;
+  /** Whether its JSON keys are known to be those of the other logs. */
+  hasKnownKeys?: boolean;
 }
 
 export class LogSet implements Source {
@@ -71,6 +75,7 @@ export class LogSet implements Source {
   readonly #warnings: CountedWarnings;
   readonly #clock: Clock;
   readonly #list: LogList;
+  readonly #keys: RenamedKeys<ListedLog>;
   readonly #neighbours: FolderIndex;
   readonly #writers: Writers;
   readonly #tables = new TableLogs();
@@ -107,6 +112,7 @@ export class LogSet implements Source {
     this.#options = { ...options, warn: this.#warnings.warn };
     this.#clock = options.clock;
     this.#list = list;
+    this.#keys = listedKeys(options);
     this.#writers = new Writers(options.clock);
     this.#neighbours = new FolderIndex(options.clock, (path) => list.hasPath(path));
     this.#bytes = from?.offset ?? 0;
@@ -256,6 +262,8 @@ export class LogSet implements Source {
     const first = log.records % FILE_LINES_MAX; // record numbers wrap, as a log may run for years
     const step = await log.source.take(first, Math.min(most, FILE_LINES_MAX - first));
     if (step.kind !== 'records') return null;
+    const { logs } = this.#list;
+    log.hasKnownKeys ||= await this.#keys.check(logs[log.number], logs);
     log.records += step.count;
     this.justRead.add(this.#list.logs[log.number].name);
     this.#bytes += step.bytes;

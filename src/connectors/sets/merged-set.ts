@@ -19,9 +19,11 @@ import {
 } from '../source.ts';
 import { NO_FILE, type SourceInput } from '../source-input.ts';
 import { type Piece, Splits } from '../splits.ts';
+import type { OpenFile, RenamedKeys } from '../text/renamed-keys.ts';
 import type { TextPosition } from '../text/text-identity.ts';
 import { type SetFile, TextSource } from '../text/text-source.ts';
 import type { FilePlace } from './input-list.ts';
+import { listedKeys } from './listed-keys.ts';
 import { LOOK_MS, NewFiles } from './new-files.ts';
 import { reopenedInput } from './reopened-input.ts';
 import { moved } from './set-source.ts';
@@ -50,6 +52,7 @@ export class MergedSet implements Source {
   readonly splits: Splits;
   readonly #options: SourceOptions;
   readonly #store: FileStore | null;
+  readonly #keys: RenamedKeys<SetFile>;
   readonly #newFiles: Pick<FileStore, 'addTo' | 'completeAt'> | null;
   #files: readonly SetFile[] = [];
   readonly #numbers = new Map<string, number>();
@@ -72,6 +75,7 @@ export class MergedSet implements Source {
     this.splits = new Splits(splits);
     this.#options = options;
     this.#store = store;
+    this.#keys = listedKeys(options, store?.open.bind(store));
     this.#newFiles = follow ? (store ?? new NewFiles(options)) : null;
     this.#bytes = from?.offset ?? 0;
     for (const place of from?.places ?? []) this.#places.set(place[0], place);
@@ -248,7 +252,9 @@ export class MergedSet implements Source {
         path === undefined ? fileLocation(plan.spec, name) : { kind: 'local' as const, path };
       return TextSource.open(options, { ...file, content: await reopenedInput(location, fs) });
     };
-    const file = this.#files[number];
+    const listed = this.#files[number];
+    const checkKeys = (opened: OpenFile) => this.#keys.check(listed, this.#files, opened);
+    const file = { ...listed, checkKeys };
     if (this.#store !== null) return open(file);
     return open(file).catch(async (error: unknown) => open(await moved({ plan }, file, error)));
   }

@@ -10,10 +10,12 @@ import { gapNote, readGapChoice } from '../../job/index.ts';
 import { fileLocation } from '../locations.ts';
 import type { Source, SourceEnd, SourceOptions, SourceStep } from '../source.ts';
 import type { SourceInput } from '../source-input.ts';
+import type { RenamedKeys } from '../text/renamed-keys.ts';
 import type { TextPosition } from '../text/text-identity.ts';
 import { type SetFile, TextSource } from '../text/text-source.ts';
 import { findAgain } from './find-again.ts';
 import type { SetPlace } from './input-list.ts';
+import { listedKeys } from './listed-keys.ts';
 import { LOOK_MS, NewFiles } from './new-files.ts';
 import { ReadAhead } from './read-ahead.ts';
 
@@ -33,6 +35,7 @@ type CurrentFile = Pick<
 
 interface SetParts {
   readonly ahead: ReadAhead;
+  readonly keys: RenamedKeys<SetFile>;
   readonly current: CurrentFile;
   readonly place: SetPlace;
 }
@@ -42,6 +45,7 @@ export class SetSource implements Source {
   readonly isReplayable = true;
   readonly #options: SourceOptions;
   readonly #ahead: ReadAhead;
+  readonly #keys: RenamedKeys<SetFile>;
   #files: readonly SetFile[];
   #place: SetPlace;
   /** of the files in front of the present one */
@@ -57,9 +61,10 @@ export class SetSource implements Source {
   private constructor(
     options: SourceOptions,
     files: readonly SetFile[],
-    { ahead, current, place }: SetParts,
+    { ahead, keys, current, place }: SetParts,
   ) {
     this.#ahead = ahead;
+    this.#keys = keys;
     this.#newFiles = new NewFiles(options);
     this.name = options.plan.spec.sources[options.index].file;
     this.#options = options;
@@ -76,12 +81,15 @@ export class SetSource implements Source {
   static async open(options: SourceOptions, files: readonly SetFile[]): Promise<SetSource> {
     // a place without a file is the beginning, as somebody has it who reads the source again
     const from = options.from as Partial<SetPosition> | null;
-    const ahead = new ReadAhead(options.plan.spec);
-    const parts = { ahead, files };
+    const parts = {
+      ahead: new ReadAhead(options.plan.spec),
+      keys: listedKeys<SetFile>(options),
+      files,
+    };
     if (from?.file !== undefined) {
       const { file, recordsBefore = 0 } = from;
       const current = await reopenFile(options, { ...parts, number: file });
-      return new SetSource(options, files, { ahead, current, place: { file, recordsBefore } });
+      return new SetSource(options, files, { ...parts, current, place: { file, recordsBefore } });
     }
     const file = Math.max(0, nextUnseen(files, 0));
     const { current, passed } = await openFile(
@@ -89,7 +97,7 @@ export class SetSource implements Source {
       { ...parts, number: file },
     );
     const place = { file, recordsBefore: -passed };
-    return new SetSource(options, files, { ahead, current, place });
+    return new SetSource(options, files, { ...parts, current, place });
   }
 
   get position(): SetPosition {
@@ -131,11 +139,11 @@ export class SetSource implements Source {
         return { kind: 'waiting' };
       }
       await this.#current.close();
-      const [ahead, files, number] = [this.#ahead, this.#files, this.#next];
+      const [ahead, keys, files, number] = [this.#ahead, this.#keys, this.#files, this.#next];
       for (const { identity } of files.slice(this.#place.file, number)) {
         this.#bytesBefore += identity.size;
       }
-      const next = await openFile({ ...this.#options, from: null }, { ahead, files, number });
+      const next = await openFile({ ...this.#options, from: null }, { ahead, keys, files, number });
       this.#current = next.current;
       this.#isConfirmed = false;
       this.#isRead = this.#isFollowed ? false : undefined;
@@ -175,6 +183,7 @@ export class SetSource implements Source {
 
 interface OpenedFile {
   readonly ahead: ReadAhead;
+  readonly keys: RenamedKeys<SetFile>;
   readonly files: readonly SetFile[];
   readonly number: number;
 }
@@ -229,7 +238,7 @@ function hasOffsetAtSize({ plan, index }: SourceOptions, position: TextPosition)
 /** `passed`: records that an earlier run has read. */
 async function openFile(
   options: SourceOptions,
-  { ahead, files, number }: OpenedFile,
+  { ahead, keys, files, number }: OpenedFile,
 ): Promise<{ readonly current: TextSource; readonly passed: number }> {
   const until = options.until as SetPosition | null;
   const { isSeen, seen, identity } = files[number];
@@ -238,7 +247,7 @@ async function openFile(
   const isEndHere = isSeen === true || until?.file === number;
   const current = await openListed(
     { ...options, until: isEndHere ? end : null },
-    files[number],
+    { ...files[number], checkKeys: (open) => keys.check(files[number], files, open) },
     () => ahead.take(files, number),
   );
   const isBegun = options.from !== null || isSeen === true || seen === undefined;

@@ -2,7 +2,7 @@
  * Refuses a file of a folder whose columns are not those that a query expects.
  *
  * A column that appears in later files is null in the earlier ones. One that the query reads must not disappear, unless it is
- * declared optional. JSON has no columns to compare, because its rows may leave out any field.
+ * declared optional. A JSON row may leave out any key, so `renamed-keys.ts` has another rule.
  */
 import { basename } from 'node:path';
 import { type Fault, fault, truncate } from '../../core/index.ts';

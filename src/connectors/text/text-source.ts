@@ -34,6 +34,7 @@ import { type LentFile, LentText, type TakenRange } from './lent-text.ts';
 import { localFileOf } from './local-ranges.ts';
 import { ParquetRecords, withFieldChoice } from './parquet-records.ts';
 import { type CutRecords, RecordCutter, type RecordCutterOptions } from './record-cutter.ts';
+import type { OpenFile } from './renamed-keys.ts';
 import { SourceText, type TextExtent } from './source-text.ts';
 import { READ_BYTES } from './text-buffer.ts';
 import { extentOf } from './text-extent.ts';
@@ -90,6 +91,8 @@ export interface SetFile {
   readonly deleted?: string;
   /** its bytes, when they were read already or the set opens them itself */
   readonly content?: SourceInput | null;
+  /** Compares it with the other files of its source. */
+  readonly checkKeys?: (open: OpenFile) => Promise<unknown>;
 }
 
 interface Parts {
@@ -201,6 +204,7 @@ export class TextSource implements Source {
           })
         : new RecordCutter({ ...cutting, decimals, localFile });
       if (file !== null) checkFileColumns(plan.spec, index, { name: file.name, source, records });
+      await file?.checkKeys?.({ input, source });
       records.limit = (options.until as TextPosition | null)?.offset ?? null;
       const opened = new TextSource(options, content === null ? location() : null, {
         input,

@@ -20,6 +20,7 @@ import {
   openInput,
   ParquetRows,
   parquetFile,
+  recordRuns,
   type SourceInput,
   SourceText,
   sampleOf,
@@ -37,20 +38,11 @@ import {
 
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { FieldRef, JobSpec, SourceSpec } from '../../job/index.ts';
-import {
-  recordFormatOf,
-  type SplitSourceResult,
-  splitRecords,
-  valuesOf,
-} from '../../kernels/index.ts';
+import { type SplitSourceResult, valuesOf } from '../../kernels/index.ts';
 import { compressionOf, encodingOf, markedEncoding, type TextCheck } from '../../records/index.ts';
-import { evenSlots, LINE_BYTES_MAX } from '../../tuples/index.ts';
 
 /** Enough text to detect the delimiter and columns: thousands of records, which take milliseconds to read. */
 const SAMPLE_BYTES = 256 * 1024;
-
-/** Records that are looked at together. */
-const RECORDS_MAX = 1000;
 
 export interface FirstRecords {
   readonly count: number;
@@ -238,7 +230,7 @@ export class SourceSample {
 
   /** Parses the first records of a resolved source, and counts those that lack each field of `keyBy`. */
   async records(keyBy: readonly FieldRef[]): Promise<FirstRecords> {
-    for await (const { lines, blocks, missing } of this.#cuts(keyBy, SAMPLE_BYTES))
+    for await (const { lines, blocks, missing } of this.#cuts(keyBy))
       return { count: lines, first: valuesOf(blocks)[0], missing };
     return { count: 0, first: null, missing: keyBy.map(() => 0) };
   }
@@ -246,48 +238,15 @@ export class SourceSample {
   /** Whether the file is finished, and none of its records has the field. */
   async lacks(field: FieldRef): Promise<boolean> {
     if (this.#end === null) return false;
-    for await (const { lines, missing } of this.#cuts([field], SAMPLE_BYTES))
+    for await (const { lines, missing } of this.#cuts([field]))
       if (missing[0] < lines) return false;
     return true;
   }
 
-  /** The values of all records of a resolved source, at least one at a time. */
-  async *values(readBytes = SAMPLE_BYTES): AsyncGenerator<string[]> {
-    for await (const { blocks } of this.#cuts([], readBytes)) yield valuesOf(blocks);
-  }
-
-  /** Cuts the whole text into runs of records. A line that is too long is left to the source task. */
-  async *#cuts(keyBy: readonly FieldRef[], readBytes: number): AsyncGenerator<SplitSourceResult> {
-    const { encoding, file, skip } = this.#source;
-    const text = this.#textIn(encoding, skip);
-    try {
-      let rest = Buffer.alloc(0);
-      for (let at = 0, isAtEnd = false; !isAtEnd && rest.length <= LINE_BYTES_MAX;) {
-        const piece = unsetBytes(Math.max(readBytes, rest.length));
-        const got = await text.read(piece, at);
-        [at, isAtEnd] = [at + got, got === 0];
-        rest = Buffer.concat([rest, piece.subarray(0, got)]);
-        while (rest.length > 0) {
-          const cut = splitRecords({
-            format: recordFormatOf(this.#source),
-            chunk: rest,
-            final: isAtEnd && this.#end !== null,
-            sourceIndex: 0,
-            keyPrefix: Buffer.from(`${file}:`),
-            firstLine: 0,
-            maxTuples: RECORDS_MAX,
-            consumers: 1,
-            slots: evenSlots(1, 1).tasks,
-            keyBy,
-          });
-          if (cut.consumedBytes === 0) break;
-          rest = rest.subarray(cut.consumedBytes);
-          if (cut.lines > 0) yield cut;
-        }
-      }
-    } finally {
-      text.close();
-    }
+  #cuts(keyBy: readonly FieldRef[]): AsyncGenerator<SplitSourceResult> {
+    const source = this.#source;
+    const options = { source, keyBy, readBytes: SAMPLE_BYTES, isFinished: this.#end !== null };
+    return recordRuns(this.#textIn(source.encoding, source.skip), options);
   }
 
   /** The text from its beginning, at most `most` bytes, in pieces. */

@@ -2,32 +2,29 @@
  * Refuses a job before it starts if one of its files ends in a row of totals, lacks a column of the others, or has renamed
  * a JSON key.
  *
- * The source task makes the first two checks, also for the files that are not examined here, but it may have sent rows by then.
+ * The source task makes the same checks, also for the files that are not examined here, but it may have sent rows by then.
  */
 import {
   type FileHeader,
+  fileLocation,
   headerOf,
   listFiles,
   missingColumn,
+  openInput,
+  RenamedKeys,
   readInputList,
   TotalsCheck,
 } from '../../connectors/index.ts';
 import { isPipe, projectionOf, type SourceSpec } from '../../job/index.ts';
 import { type SampledJob, SourceSample } from '../../job-compiler/index.ts';
-import { checkRenamedKeys } from './renamed-keys.ts';
 
 /** Each file takes a few milliseconds. */
 const FILES_MAX = 1000;
-/** New JSON files are compared with so many of those that earlier runs have loaded. */
-const LOADED_FILES_MAX = 10;
 
 /** @throws SOURCE_TOTALS_UNCLEAR, SOURCE_COLUMN_MISSING, SOURCE_KEY_RENAMED */
 export async function checkFiles(job: SampledJob): Promise<void> {
   for (const [index, source] of job.spec.sources.entries()) {
-    if (isJsonFolder(source) && projectionOf(job.spec, index) !== undefined) {
-      const names = (await finishedFiles(job, index)).slice(0, FILES_MAX);
-      await checkRenamedKeys(job, index, { names, earlier: await loadedFiles(job, index) });
-    }
+    if (source.pattern === true && source.connector === undefined) await checkKeys(job, index);
     const totals = new TotalsCheck(source);
     const hasHeaders = source.types !== undefined || headerOf(source).length > 0;
     const comparesColumns = hasHeaders && projectionOf(job.spec, index) !== undefined;
@@ -47,17 +44,18 @@ export async function checkFiles(job: SampledJob): Promise<void> {
   }
 }
 
-function isJsonFolder(source: SourceSpec): boolean {
-  const { pattern, connector, format, found, types, hasValues, hasCommitLog } = source;
-  const hasObjects = (format === 'json' || found?.includes('json-layout') === true) && !hasValues;
-  const isFolder = pattern === true && connector === undefined && !hasCommitLog;
-  return isFolder && hasObjects && types === undefined;
-}
-
-async function loadedFiles(job: SampledJob, index: number): Promise<readonly string[]> {
-  if (job.spec.sources[index].follow) return [];
-  const loaded = (await readInputList(job, index, job.fs)).filter(({ isSeen }) => isSeen);
-  return loaded.slice(-LOADED_FILES_MAX).map(({ name }) => name);
+async function checkKeys(job: SampledJob, index: number): Promise<void> {
+  const { spec, fs } = job;
+  const keys = new RenamedKeys<{ readonly name: string; readonly isSeen?: boolean }>({
+    spec,
+    index,
+    isAtStart: true,
+    open: ({ name }) => openInput(fileLocation(spec, name), fs),
+  });
+  if (!keys.applies) return;
+  const unread = (await finishedFiles(job, index)).slice(0, FILES_MAX).map((name) => ({ name }));
+  const files = spec.sources[index].follow ? unread : await readInputList(job, index, fs);
+  for (const file of unread) await keys.check(file, files);
 }
 
 async function finishedFiles(job: SampledJob, index: number): Promise<readonly string[]> {

@@ -484,3 +484,16 @@ s3Test('a query reads no decimal commas if the URL declares the point', async (t
   const { stdout } = await place.run(['sql', `SELECT sizes FROM '${url}'`]);
   t.is(stdout, '{"sizes":"1,5"}\n{"sizes":"12,25"}\n');
 });
+
+s3Test('an object that has renamed a JSON key fails the job', async (t, place) => {
+  await s3.put({
+    'renamed/1.jsonl': '{"n":5}\n{"n":6}\n',
+    'renamed/2.jsonl.gz': zlib.gzipSync('{"m":7}\n{"m":8}\n'),
+  });
+  const total = ['sql', `SELECT sum(n) AS n FROM '${s3.url('renamed/*')}'`];
+  const { code, stderr } = await place.run(total);
+  t.not(code, 0);
+  t.regex(stderr, /2\.jsonl\.gz has the key m where other files of its source have n/);
+  await s3.put({ 'renamed/3.jsonl': '{"n":1}\n{"id":2}\n' });
+  t.like(await place.run([...total, '--restart']), { code: 0, stdout: '{"n":12}\n' });
+});

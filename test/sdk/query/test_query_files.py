@@ -337,6 +337,13 @@ class Folders(unittest.TestCase):
         self.assertEqual(self.total(later, value='coalesce(n, m)'), [(26,)])
         self.assertEqual(self.total(later, "source(FOLDER, optional := ['n'])"), [(11,)])
 
+    def test_a_renamed_member_is_refused_if_the_query_names_it(self):
+        texts = [json_lines([{'o': {'id': 1, name: 5}}] * 2) for name in 'nm']
+        with self.assertRaisesRegex(UnsupportedError, r'has the key o\.m where other files of its source have o\.n'):
+            self.read('SELECT sum(o.n) FROM FOLDER', *texts, extension='jsonl')
+        for query in ('SELECT 10 * max(o.id) FROM FOLDER', "SELECT sum(o.n) FROM source(FOLDER, optional := 'o.n')"):
+            self.assertEqual(self.read(query, *texts, extension='jsonl'), [(10,)])
+
     def test_a_sparse_json_key_is_null(self):
         for later in ([{'m': 7}, {'m': 8}, {'id': 1}], [{'url': '/a'}, {'url': '/b'}], [{'m': 7}]):
             self.assertEqual(self.total(later), [(11,)])

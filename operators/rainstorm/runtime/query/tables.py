@@ -315,7 +315,7 @@ class QueryTables(ViewFeeder):
             from .renamed_keys import check_renamed_keys
 
             files, table.unchecked_files = table.unchecked_files, ()
-            check_renamed_keys(table.origin.form, files, read, table.optional)
+            check_renamed_keys(table.origin.form, files, self.node.text, self._types(side), table.optional)
 
     def _records_of(self, side: int, chunk: Chunk) -> Sequence[Any]:
         """The records as the table reads them. While its columns are unknown, they also decide whether it is CSV."""
