@@ -9,11 +9,10 @@ import {
   type JobSink,
   type JobSpec,
   planJob,
-  readsNewFiles,
   sinksOf,
   type WiderTypes,
 } from '../job/index.ts';
-import { withObstacle } from '../job-manager/index.ts';
+import { loadsNewInput, withObstacle } from '../job-manager/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
 import { reachNode } from '../node/index.ts';
 import { publishedName, publishedWarnings, type ResultWriter } from '../output-files/index.ts';
@@ -92,9 +91,9 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
   const retry = isRetry ? run.retry : undefined;
   const continuesOutput = !flags.print;
   const wasUnfinished = run.retry === undefined && submitted.kind !== 'new';
-  const loadNewFiles = wasUnfinished ? () => runInCluster(run) : undefined;
+  const loadNewInput = wasUnfinished ? () => runInCluster(run) : undefined;
   return followInCluster(
-    { target, io, flags, copy, resubmit, notes, retry, continuesOutput, loadNewFiles },
+    { target, io, flags, copy, resubmit, notes, retry, continuesOutput, loadNewInput },
     job,
   );
 }
@@ -147,8 +146,8 @@ type Followed = Omit<ClusterRun, 'spec'> & {
   readonly notes?: readonly string[];
   /** For a followed job on stdout: print only what no earlier run has printed. */
   readonly continuesOutput?: boolean;
-  /** If the command only completes an earlier run: runs the job again, for the files that were added since. */
-  readonly loadNewFiles?: (() => Promise<ExitCode>) | undefined;
+  /** If the command only completes an earlier run: runs the job again, for the input that was added since. */
+  readonly loadNewInput?: (() => Promise<ExitCode>) | undefined;
 };
 
 /** Follows `job` until it rests or the user detaches. */
@@ -182,7 +181,7 @@ export async function followInCluster(followed: Followed, first: string): Promis
         rebuildOf,
       });
       if (typeof outcome === 'number') return outcome;
-      if (outcome === 'leaves-new-files') break;
+      if (outcome === 'leaves-new-input') break;
       if ('state' in outcome) {
         job = outcome.job;
         continue;
@@ -209,7 +208,7 @@ export async function followInCluster(followed: Followed, first: string): Promis
       if (io.clock.now() - now > 2 * RETRY_MS) until = io.clock.now() + PATIENCE_MS;
     }
   }
-  return present(followed.loadNewFiles, 'only a submitter loads new files')();
+  return present(followed.loadNewInput, 'only a submitter loads new input')();
 }
 
 function isLoss(error: unknown): boolean {
@@ -251,7 +250,7 @@ async function followOnce(
   followed: Followed,
   job: string,
   { startedAt, meet, printer, markOf, rebuildOf }: Progressed,
-): Promise<ExitCode | WiderTypes | JobView | 'leaves-new-files'> {
+): Promise<ExitCode | WiderTypes | JobView | 'leaves-new-input'> {
   const { target, io, flags, copy = null, obstacle } = followed;
   const reached = await reachNode(target);
   const { service, cluster, close } = reached;
@@ -309,8 +308,9 @@ async function followOnce(
     const hasSeenEnd = !isResting(first.state);
     await awaitAfterRun(cluster, view, { io, signal: left.signal, hasSeenEnd });
     const isCompleted = view.state === 'finished' && !left.signal.aborted;
-    // The run for the new files reports the dead letters.
-    if (followed.loadNewFiles && isCompleted && readsNewFiles(spec)) return 'leaves-new-files';
+    // The run for the new input reports the dead letters.
+    if (followed.loadNewInput && isCompleted && loadsNewInput({ id: job, spec }))
+      return 'leaves-new-input';
     return await exitCodeOf(service, view, followed);
   } finally {
     interrupts.close();

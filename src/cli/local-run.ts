@@ -32,7 +32,6 @@ import {
   isPipe,
   type JobSpec,
   planJob,
-  readsNewFiles,
   sinkSpecs,
   sinksOf,
   type WiderTypes,
@@ -41,6 +40,7 @@ import { describeClient } from '../job-compiler/index.ts';
 import {
   acknowledgeJob,
   hasOvertakenRequest,
+  loadsNewInput,
   readWritten,
   typesToRebuildWith,
   withObstacle,
@@ -211,10 +211,10 @@ export class LocalRun {
   }
 
   /** True when this run has completed an older one, and a new one is to read what has come since. */
-  get leavesNewFiles(): boolean {
+  get leavesNewInput(): boolean {
     const isCompleted = this.#wasUnfinished && this.#isFinished;
     const mayRunAgain = this.#retry === null && this.#stdinSource === NO_STDIN;
-    return isCompleted && mayRunAgain && readsNewFiles(this.#stored);
+    return isCompleted && mayRunAgain && loadsNewInput({ id: '', spec: this.#stored });
   }
 
   /** Closes stdin, so that the program that writes to it gets SIGPIPE. */
@@ -270,8 +270,8 @@ export class LocalRun {
     }
     this.#isFinished = view.state === 'finished';
     const code = await this.#finish(service, view);
-    // The run for the new files inherits the dead letters, and reports them.
-    if (code === 0 && !this.leavesNewFiles) await this.#checkLetters(service, view);
+    // The run for the new input inherits the dead letters, and reports them.
+    if (code === 0 && !this.leavesNewInput) await this.#checkLetters(service, view);
     return { kind: 'exit', code };
   }
 

@@ -103,12 +103,12 @@ async function runSpec(spec: JobSpec, line: CommandLine, io: Io): Promise<ExitCo
   return runHere({ ...run, spec: withSourcePaths(spec, source, io.cwd) }, target.dir);
 }
 
-/** Runs the job here. If that only completed an earlier run, runs it again for the files added since. */
+/** Runs the job here. If that only completed an earlier run, runs it again for the input added since. */
 async function runHere(run: Omit<ClusterRun, 'target'>, dir: string): Promise<ExitCode> {
   const { spec, io, flags } = run;
   const first = new LocalRun(spec, io, flags);
   const code = await runLocally(run, dir, first);
-  if (code !== 0 || !first.leavesNewFiles) return code;
+  if (code !== 0 || !first.leavesNewInput) return code;
   return runLocally(run, dir, new LocalRun(spec, io, flags));
 }
 

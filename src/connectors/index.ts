@@ -40,6 +40,7 @@ export {
   acknowledge,
   acknowledgingSources,
   continuedSource,
+  hasOnlyAcknowledged,
   startsAtAcknowledged,
 } from './endpoints/acknowledgements.ts';
 export {

@@ -8,7 +8,7 @@
  * Everything that is detected about a job is decided once, when it is accepted, and stored with it.
  * README.md lists the subfolders in the order in which they may import each other.
  */
-export { isScheduledLoad } from './accept/continued-sources.ts';
+export { isScheduledLoad, loadsNewInput } from './accept/continued-sources.ts';
 export { previewJob } from './accept/preview-job.ts';
 export { JobManager } from './job-manager.ts';
 export { hasOvertakenRequest } from './runs/awaited-types.ts';

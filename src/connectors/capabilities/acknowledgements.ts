@@ -9,6 +9,8 @@ export interface Acknowledgements<Options, Checked> {
   areWanted(source: NamedSource<Options>): boolean;
   /** Whether a new job starts at the acknowledged position, so that a missing one repeats records. */
   areStart(source: NamedSource<Options>): boolean;
+  /** Whether a job with what `check` has returned would read nothing. */
+  isAtEnd(checked: Checked): boolean;
   /**
    * Acknowledges `position` for a job that has ended or is suspended. It may be called more than once.
    * @param position null for the start of the job

@@ -22,6 +22,14 @@ export function startsAtAcknowledged(job: Job, index: number): boolean {
   return bound?.side.acknowledgements?.areStart(named(job, bound)) === true;
 }
 
+/** Whether a checked source starts there, and has no later record. */
+export function hasOnlyAcknowledged(job: Job, index: number): boolean {
+  const bound = boundReader(job, index);
+  if (bound === null || !startsAtAcknowledged(job, index)) return false;
+  const { checked } = present(job.spec.sources[index].connector, 'it has a connector');
+  return bound.side.acknowledgements?.isAtEnd(checked) === true;
+}
+
 /** @param position the connector's own; null is the start of the job */
 export function acknowledge(
   job: Job,

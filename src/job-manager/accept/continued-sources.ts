@@ -8,7 +8,14 @@ import {
   startsAtAcknowledged,
 } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import type { JobPlan, JobSpec } from '../../job/index.ts';
+import {
+  isUpsert,
+  type JobPlan,
+  type JobSpec,
+  readsNewFiles,
+  type SinkSpec,
+  sinkSpecs,
+} from '../../job/index.ts';
 import { readAcknowledgement } from '../../worker/index.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 
@@ -16,6 +23,16 @@ type Job = Pick<JobPlan, 'id' | 'spec'>;
 
 export function isScheduledLoad(job: Job): boolean {
   return job.spec.sources.some((_, index) => startsAtAcknowledged(job, index));
+}
+
+/** Whether repeating the command adds the input that has arrived since. An export needs a new file for that. */
+export function loadsNewInput(job: Job): boolean {
+  const { spec } = job;
+  if (readsNewFiles(spec)) return true;
+  if (!isScheduledLoad(job) || spec.sources.some(({ follow }) => follow)) return false;
+  const takesMore = (sink: SinkSpec): boolean =>
+    sink.again === 'append' || (sink.connector !== undefined && isUpsert(sink));
+  return sinkSpecs(spec).every(takesMore);
 }
 
 /** Those of a scheduled load's previous run. Retention may have left no record from which to infer their columns. */

@@ -1,12 +1,12 @@
 /**
- * Recognizes the runs with `again: new-files` that have nothing to do, and for which no job starts.
+ * Recognizes the runs of a scheduled load that have nothing to do, and for which no job starts.
  *
  * - The loaded files have all been removed. The run could not start either, because formats and columns come from the
  *   files. In a first run, an empty folder is still a mistake.
- * - No file is new, and the previous run has dead letters. Only those of the latest run can be retried.
+ * - No file or message is new, and the previous run has dead letters. Only those of the latest run can be retried.
  */
 
-import { isEmptyLocalSet, readInputList } from '../../connectors/index.ts';
+import { hasOnlyAcknowledged, isEmptyLocalSet, readInputList } from '../../connectors/index.ts';
 import { warning, warningLine } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
@@ -17,6 +17,7 @@ import {
   type JobSpec,
 } from '../../job/index.ts';
 import { openJob } from '../../job-compiler/index.ts';
+import { isAcknowledged, isScheduledLoad, loadsNewInput } from '../accept/continued-sources.ts';
 import { skipsSeenFiles } from '../accept/new-files.ts';
 import { countsAsRead, loadedBy } from '../accept/seen-by.ts';
 import { resetsHistory } from '../decide/command.ts';
@@ -26,7 +27,7 @@ import type { InspectOptions } from './options.ts';
 
 type Idle = Omit<IdlePlan, 'kind'>;
 
-/** The previous run of the same load, if the command continues it and its files count as read. */
+/** The previous run of the same load, if the command continues it and its input counts as read. */
 async function continuedRun(
   { fs, known }: InspectOptions,
   { command, facts, role }: NewJob,
@@ -37,7 +38,8 @@ async function continuedRun(
   const newest = known.named(definition.name).at(0);
   if (newest === undefined || !isSameJob(newest, definition)) return null;
   const previous = known.planOf(newest.job);
-  return countsAsRead(await loadedBy(fs, known, previous)) ? previous : null;
+  if (countsAsRead(await loadedBy(fs, known, previous))) return previous;
+  return isScheduledLoad(previous) && (await isAcknowledged(fs, previous.id)) ? previous : null;
 }
 
 export async function findEmptiedLoad(options: InspectOptions, next: NewJob): Promise<Idle | null> {
@@ -79,8 +81,10 @@ export async function findRepeatedLoad(
   const previous = await continuedRun(options, next);
   if (previous === null || known.find(previous.id).state !== 'finished') return null;
   if ((await countLetters(fs, previous.id)).own === 0) return null;
+  if (isScheduledLoad(previous) && !loadsNewInput({ id, spec })) return null;
   for (const [index, { isReadWhole }] of spec.sources.entries()) {
-    if (!isReadWhole && !(await listsNothingNew(fs, { id, previous }, index))) return null;
+    if (isReadWhole || hasOnlyAcknowledged({ id, spec }, index)) continue;
+    if (!(await listsNothingNew(fs, { id, previous }, index))) return null;
   }
   return { job: previous.id, notes: [] };
 }

@@ -124,6 +124,7 @@ kafkaTest(
     await killAt(t, place, job, 'delivery.appended-not-logged');
     await produceIds(client, 'load', 3);
     t.regex(await place.done(t, job), /resumed/);
+    t.deepEqual(await sqlite(place.path('shop.db'), 'SELECT max(id) FROM loaded'), ['3']);
     await killAt(t, place, job, 'acknowledge.before-send');
 
     // A strict run fails after it has added its other rows.
@@ -162,6 +163,31 @@ kafkaTest(
     t.deepEqual(await client.call('lag', 'load', 'load'), [0]);
   },
 );
+
+kafkaTest('the dead letters of a completed run can be retried', async (t, kafka) => {
+  const { client, url, place } = kafka;
+  await client.create('retried', 1);
+  const source = `${url('retried')}?start=group&group=retried`;
+  const write = (value: string) =>
+    place.write(
+      'load.py',
+      `import rainstorm
+rows = rainstorm.jsonl('${source}')
+rows.transform(lambda row: {'n': ${value}})
+rows.to('sqlite:shop.db/loaded?again=append')
+rainstorm.run()`,
+    );
+  write("2 // (row['id'] - 1)");
+  await produceIds(client, 'retried', 1, 2);
+  await killAt(t, place, ['run', 'load.py'], 'delivery.appended-not-logged');
+  t.is((await place.run(['run', 'load.py'])).code, 4);
+  write("row['id']");
+  await place.done(t, ['dlq', 'retry', 'load']);
+  await produceIds(client, 'retried', 3);
+  await place.done(t, ['run', 'load.py']);
+  const loaded = await sqlite(place.path('shop.db'), 'SELECT n FROM loaded ORDER BY n');
+  t.deepEqual(loaded, ['1', '2', '3']);
+});
 
 kafkaTest('results that stdout has not taken leave the group alone', async (t, kafka) => {
   const { client, url, place } = kafka;

@@ -6,11 +6,12 @@ import { commitOffsets } from '../client/offsets.ts';
 import type { KafkaSourceOptions } from '../client/options.ts';
 import { continuedStarts } from './continued-starts.ts';
 import { loadPosition, type TopicOffsets } from './source-position.ts';
-import { type CheckedSource, groupOf, startGroupOf } from './start-offsets.ts';
+import { type CheckedSource, groupOf, messagesMax, startGroupOf } from './start-offsets.ts';
 
 export const groupAcknowledgements: Acknowledgements<KafkaSourceOptions, CheckedSource> = {
   areWanted: (source) => groupOf(source) !== null,
   areStart: (source) => groupOf(source) !== null && startGroupOf(source) === groupOf(source),
+  isAtEnd: (checked) => messagesMax(checked) === 0,
   send: (context, position) =>
     translating(context, () =>
       withCluster(context, context.checked.cluster, async (cluster) => {
