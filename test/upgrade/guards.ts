@@ -131,6 +131,11 @@ export const GUARDS: readonly Guard[] = [
   },
   {
     file: 'test/sdk/python.test.ts',
+    title: 'upgrade/test_unsorted_maps.py',
+    bugs: { [`${PACKAGE}/unsorted_maps.py`]: ['name not in exempt', 'name in exempt'] },
+  },
+  {
+    file: 'test/sdk/python.test.ts',
     title: 'sql/test_sql_stored_plans.py',
     bugs: {
       [`${PACKAGE}/bindings.py`]: ["'grows': grows", "'grows': rule"],

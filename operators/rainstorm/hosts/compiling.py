@@ -151,6 +151,8 @@ def _bind(
     """
     name = graph.names[node]
     stored = _stored_binding(graph, node, head)
+    if stored:
+        stored.check_resumable(node)
     sinks = head.get('sinks', {})
     node.result_readers = ResultReaders(graph, node, sinks)
     node.stored_plan = stored.plan if stored else None

@@ -89,6 +89,7 @@ from .read.wider_types import common_type, is_number
 from .script.loads import Load
 from .uses.column_uses import TableUses, Uses, cast_columns, names_reaching, text_uses
 from .uses.named_members import named_members
+from .uses.objects import compares_whole_maps
 from .uses.query_index import index_of
 
 if TYPE_CHECKING:
@@ -334,6 +335,7 @@ __all__ = [
     'closing_bounds',
     'comma_columns',
     'common_type',
+    'compares_whole_maps',
     'compile_query',
     'contains',
     'contains_any',

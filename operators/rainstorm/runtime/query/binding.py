@@ -118,6 +118,13 @@ class Binding:
     def untimed_tables(self) -> list[str]:
         return [spec.name for spec in self.plan.inputs if not spec.is_timed] if self.plan else []
 
+    def check_resumable(self, node: Query) -> None:
+        """Raises SqlError if a stored plan would give wrong results."""
+        if self.earlier_form:
+            from ...upgrade.unsorted_maps import refuse_unsorted_maps
+
+            refuse_unsorted_maps(node, self)
+
     def is_of_moved(self, node: Query, clocks: Mapping[int, bool]) -> bool:
         """For a binding without a plan to compare: whether the query differs from its own at most in addresses."""
         return self.plan is None and self.unaddressed != '' and self.unaddressed == node.unaddressed_digest(clocks)

@@ -88,6 +88,7 @@ class TypedTables(StatefulOperator):
         node = self.node
         if stored:
             binding = Binding.decode(stored['binding'], node.table_names)
+            binding.check_resumable(node)
         else:
             binding = Binding(self._open_schemas(), sinks={})
         node.result_readers = ResultReaders(self.context.graph, node, binding.sinks or {})
