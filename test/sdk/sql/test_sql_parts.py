@@ -89,6 +89,18 @@ class Parts(unittest.TestCase):
         self.assertEqual(sorted(found), list(range(30)))
         self.assertEqual([n % 3 for n in found], [0] * 10 + [1] * 10 + [2] * 10)
 
+    def test_the_input_is_freed_before_the_last_results_leave_and_needs_no_snapshot(self):
+        plan = compile_query('SELECT lag(n) OVER (ORDER BY n) AS n FROM t', {'t': Table({'n': 'int64'})})
+        with closing(View(plan, slack=0)) as running:
+            running.absorb('t', b''.join(b'{"n":%d}\n' % n for n in range(30)), JSON_LINES)
+            running.end('t')
+            running.flush(in_parts=True)
+            while running.is_logging_flush:
+                running.checkpoint()
+            list(running.results('rows'))
+            self.assertTrue(running.has_parts and running.is_loading)
+            self.assertEqual(running._database.value('SELECT count(*) FROM store0'), 0)
+
     def test_an_abandoned_flush_leaves_none_of_its_intermediate_rows(self):
         sums = '(SELECT n, count(*) AS c FROM t GROUP BY 1)'
         plan = compile_query(f'FROM {sums} a JOIN {sums} b USING (n)', {'t': Table({'n': 'int64'}, followed=True)})

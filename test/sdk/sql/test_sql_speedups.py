@@ -2,9 +2,10 @@
 
 import json
 import random
+import re
 import struct
 import unittest
-from contextlib import closing
+from contextlib import closing, contextmanager
 from unittest import mock
 
 from rainstorm.sql.api import JSON_LINES, ColumnBlocks, Csv, Table, View, compile_query
@@ -13,7 +14,7 @@ from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.infer.check import FixedTypes
 from rainstorm.sql.read import input_formats
 from rainstorm.sql.read.results import json_text
-from rainstorm.sql.run import intake, stores
+from rainstorm.sql.run import intake, state, stores
 from rainstorm.state.codec import Codec
 from rainstorm.state.store import Store
 
@@ -25,6 +26,27 @@ def outcome(plan, data, layout):
         return [json.loads(line) for lines in view.results('rows') for line in lines.data.splitlines()], rejected
 
 
+def final_lines(view):
+    view.end('t')
+    view.flush()
+    (lines,) = view.results('rows')
+    return lines.data
+
+
+@contextmanager
+def threads_of(pattern):
+    """Lists the threads of each statement that matches."""
+    threads, run = [], Database.run
+
+    def recording(database, sql):
+        if re.search(pattern, sql):
+            threads.append(database.value("SELECT current_setting('threads')::BIGINT"))
+        return run(database, sql)
+
+    with mock.patch.object(Database, 'run', recording):
+        yield threads
+
+
 def block_of(columns):
     """`columns` has the name, kind, null flags and values of each."""
     head = json.dumps([[name, kind, len(nulls), len(values)] for name, kind, nulls, values in columns]).encode()
@@ -34,18 +56,34 @@ def block_of(columns):
 class Speedups(unittest.TestCase):
     @mock.patch.object(input_formats, 'cores', lambda: 3)
     @mock.patch.object(input_formats, 'PART_BYTES', 1 << 13)
-    def test_an_ordered_batch_gives_the_same_rows_on_one_thread_and_staged_by_several(self):
-        plan = compile_query('SELECT list(n) AS ns FROM t', {'t': Table({'n': 'int64'})})
-        for limit, staged in ((0, 1), (1 << 30, 0)):
+    def test_an_ordered_batch_is_staged_only_if_threads_would_reorder_what_it_inserts(self):
+        for query, staged in (
+            ('SELECT list(n) AS ns FROM t WHERE n % 5 > 0', 0),
+            ('SELECT list(s) AS ns FROM (SELECT sum(n) AS s FROM t GROUP BY n)', 1),
+        ):
+            plan = compile_query(query, {'t': Table({'n': 'int64'})})
             for line, layout in ((b'%d\n', Csv(['n'])), (b'{"n":%d}\n', JSON_LINES)):
-                with mock.patch.object(intake, 'STAGED_BYTES_MIN', limit), closing(View(plan)) as view:
-                    view.absorb('t', b''.join(line % n for n in range(20_000)), layout)
+                data = b''.join(line % n for n in range(20_000))
+                with mock.patch.object(input_formats, 'cores', lambda: 1), closing(View(plan)) as view:
+                    view.absorb('t', data, layout, may_reorder=True)
+                    expected = final_lines(view)
+                with mock.patch.object(intake, 'STAGED_BYTES_MIN', 0), closing(View(plan)) as view:
+                    with threads_of('read_csv|read_json') as threads:
+                        view.absorb('t', data, layout, may_reorder=True)
                     tables = "SELECT count(*) FROM duckdb_tables() WHERE table_name = 'staged'"
-                    self.assertEqual(view._database.value(tables), staged)
-                    view.end('t')
-                    view.flush()
-                    (lines,) = view.results('rows')
-                    self.assertTrue(json.loads(lines.data) == {'ns': list(range(20_000))})
+                    self.assertEqual((view._database.value(tables), threads), (staged, [3]))
+                    self.assertTrue(final_lines(view) == expected, (query, layout))
+
+    @mock.patch.object(state, 'cores', lambda: 3)
+    def test_threads_log_the_rows_of_an_ordered_query_in_their_order(self):
+        count = 3 * state.GROUP_ROWS
+        plan = compile_query('SELECT list(n) = range(count(*)) AS is_ordered FROM t', {'t': Table({'n': 'int64'})})
+        with closing(View(plan)) as first, closing(View(plan)) as second:
+            first.absorb('t', b''.join(b'%d\n' % n for n in range(count)), Csv(['n']))
+            with threads_of('^COPY') as threads:
+                second.restore(first.checkpoint())
+            self.assertEqual(threads, [3])
+            self.assertEqual(final_lines(second), b'{"is_ordered":true}\n')
 
     def test_a_snapshot_is_postponed_only_while_large_batches_are_loaded(self):
         plan = compile_query('SELECT median(n) FROM t', {'t': Table({'n': 'int64'}, True)})

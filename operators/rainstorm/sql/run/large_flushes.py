@@ -53,7 +53,12 @@ def divided(
 
     added = added_rows(state, counts)
     sizes = {name: size(name, counts[name], count) for name, count in added.items()}
-    results = 0 if label_bytes is None else size(RESULT, 0, state.progress.unreleased, label_bytes)
+    if label_bytes is None:
+        results = 0
+    elif RESULT in sizes and not counts[RESULT]:  # the flush has added all of them
+        results = sizes[RESULT] + label_bytes * added[RESULT]
+    else:
+        results = size(RESULT, 0, state.progress.unreleased, label_bytes)
     if max(sum(sizes.values()), results) <= 2 * part_bytes:
         return None
     per_part = {name: 1 + added[name] * part_bytes // size for name, size in sizes.items() if size}

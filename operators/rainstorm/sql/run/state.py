@@ -27,12 +27,14 @@ from functools import partial
 from itertools import groupby
 from typing import Any, NamedTuple
 
+from ..._system import cores
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
 from ..duckdb.hashing import ORIGINAL, Hasher, own_hasher
 from ..duckdb.kept_plans import CREATE_SEQUENCES
 from ..duckdb.text import variable
 from ..plan import FIRST_VERSION, RESULT, Plan
+from ..read.input_formats import THREADS_MAX
 from . import row_texts
 from .indexes import Indexes
 from .progress import LargeFlush, Progress, TableProgress
@@ -44,6 +46,8 @@ _FIRST_PIECE_ROWS = 4096
 _PIECE_ROWS_MAX = 1 << 20
 # Input waits while a piece is written, for about 10 ms. Between large batches, such pieces would come too slowly.
 _PIECE_ROWS_BETWEEN_SMALL_CHANGES = 1 << 16
+# The rows of a row group, in DuckDB's tables and in its files. Threads share an export by these.
+GROUP_ROWS = 122_880
 # Only a flush looks up rows, and it lets many die. Until then the slack is larger by this factor.
 _SLACK_BETWEEN_FLUSHES = 25
 # And by this one where the next flush will drop most rows anyway, once flushes have begun.
@@ -132,22 +136,33 @@ class State:
             return
         if follows_flush and not progress.has_unlogged_flush:
             self._note_expired()
-        # A generator has a frame until it has finished (4).
-        is_pinned = any(getattr(snapshot, 'gi_frame', None) for snapshot in self._snapshots)
+        is_pinned = self._is_pinned
         values = progress.parameters()
         boundaries = {progress.flushed, progress.logged, progress.step}
         merges = follows_flush and not is_pinned and progress.logged >= max(progress.flushed, self._next_merge)
         if merges:
             self._next_merge = progress.logged + MERGE_STEPS
+        self.clear_spent()
         for name, store in self.stores.items():
             if not self.is_spent(name, progress):
                 store.compact_if_due(self._slack_of(name, follows_flush, merges), boundaries, values, is_pinned)
                 if merges:
                     store.merge_hot_keys(boundaries)
-            elif store.count > self._slack and not is_pinned:
-                store.clear()
         if not is_pinned:
             self.indexes.move_to_file_if_due()
+
+    def clear_spent(self) -> None:
+        """Frees the large stores of which no row is needed any more. A large flush must have been logged."""
+        if self._is_pinned:
+            return
+        for name, store in self.stores.items():
+            if store.count > self._slack and self.is_spent(name, self.progress):
+                store.clear()
+
+    @property
+    def _is_pinned(self) -> bool:
+        """Whether a snapshot is reading the tables. A generator has a frame until it has finished (4)."""
+        return any(getattr(snapshot, 'gi_frame', None) for snapshot in self._snapshots)
 
     def _slack_of(self, name: str, follows_flush: bool, merges: bool) -> int:
         store = self.stores[name]
@@ -228,7 +243,13 @@ class State:
                 lines = store.export_lines(unlogged)
             if len(lines) <= row_texts.BYTES_MAX:
                 return {_LINES + name: lines}
-        return {name: store.export(f'{unlogged} AND {_apart_from(flush, name)}', durable.parameters())}
+        with self._exporting(self._unlogged[name]):
+            return {name: store.export(f'{unlogged} AND {_apart_from(flush, name)}', durable.parameters())}
+
+    def _exporting(self, rows: int) -> AbstractContextManager[None]:
+        """An export keeps the order of the rows, so it uses several cores even if the query has a single thread."""
+        threads = 1 if self._database.is_short_of_memory else min(cores(), THREADS_MAX, rows // GROUP_ROWS)
+        return self._database.at_least(threads)
 
     def _next_part(self, flush: LargeFlush) -> dict[str, bytes]:
         files = {}
@@ -236,7 +257,8 @@ class State:
             if rows.has_parts:
                 start = rows.logged
                 rows.logged = min(rows.end, rows.logged + rows.rows_per_part)
-                data = self.stores[name].export(_between(start, rows.logged), self.progress.parameters())
+                with self._exporting(rows.logged - start):
+                    data = self.stores[name].export(_between(start, rows.logged), self.progress.parameters())
                 files[_STAGED + name] = data
                 break
         if not any(rows.has_parts for rows in flush.rows.values()):

@@ -304,6 +304,8 @@ class View(ViewInput):
                 for output in self._reader.changed_outputs():
                     yield from self._reader.lines_of(output, forms[output], PART_BYTES)
             else:
+                if self._is_ending:  # reading the results takes memory of its own
+                    self._state.clear_spent()
                 is_complete = yield from self._reader.next_part(forms, previews, PART_BYTES)
                 if not is_complete:
                     return
@@ -324,7 +326,13 @@ class View(ViewInput):
     @property
     def is_loading(self) -> bool:
         """Whether a snapshot would only repeat the changelog of a large load, and soon be outdated."""
-        return (not self._state.progress.flushed or self.has_parts) and self._state.has_compact_log
+        is_large_load = (not self._state.progress.flushed or self.has_parts) and self._state.has_compact_log
+        return is_large_load or self._is_ending
+
+    @property
+    def _is_ending(self) -> bool:
+        """Whether nothing is left to do but the parts of the last flush."""
+        return self.has_parts and all(table.had_ended for table in self._state.progress.tables)
 
     def snapshot(self) -> Iterator[bytes]:
         """The state at the checkpoint that was just taken, in pieces. Other calls may come between the pieces."""
