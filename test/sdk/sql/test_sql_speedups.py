@@ -15,6 +15,7 @@ from rainstorm.sql.infer.check import FixedTypes
 from rainstorm.sql.read import input_formats
 from rainstorm.sql.read.results import json_text
 from rainstorm.sql.run import intake, state, stores
+from rainstorm.sql.run import view as views
 from rainstorm.state.codec import Codec
 from rainstorm.state.store import Store
 
@@ -84,6 +85,26 @@ class Speedups(unittest.TestCase):
                 second.restore(first.checkpoint())
             self.assertEqual(threads, [3])
             self.assertEqual(final_lines(second), b'{"is_ordered":true}\n')
+
+    @mock.patch.object(state, 'cores', lambda: 3)
+    @mock.patch.object(views, 'PART_BYTES', 1 << 20)
+    def test_a_restored_view_continues_the_last_results_that_threads_have_printed(self):
+        count = 2 * state.GROUP_ROWS
+        plan = compile_query('SELECT row_number() OVER () AS n FROM t ORDER BY t.n % 2', {'t': Table({'n': 'int64'})})
+        with closing(View(plan)) as first, closing(View(plan)) as second:
+            first.absorb('t', b''.join(b'%d\n' % n for n in range(count)), Csv(['n']))
+            first.end('t')
+            first.flush(in_parts=True)
+            while first.is_logging_flush:
+                second.restore(first.checkpoint())
+            with threads_of('TABLE lines') as threads:
+                found = [lines.data for lines in first.results('rows')]
+                second.restore(first.checkpoint())
+                while second.has_parts:
+                    found += [lines.data for lines in second.results('rows')]
+        self.assertEqual(threads[:2], [2, 1])
+        expected = [b'{"n":%d}\n' % n for start in (1, 2) for n in range(start, count + 1, 2)]
+        self.assertTrue(b''.join(found) == b''.join(expected))
 
     def test_a_snapshot_is_postponed_only_while_large_batches_are_loaded(self):
         plan = compile_query('SELECT median(n) FROM t', {'t': Table({'n': 'int64'}, True)})

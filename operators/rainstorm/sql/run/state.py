@@ -46,7 +46,7 @@ _FIRST_PIECE_ROWS = 4096
 _PIECE_ROWS_MAX = 1 << 20
 # Input waits while a piece is written, for about 10 ms. Between large batches, such pieces would come too slowly.
 _PIECE_ROWS_BETWEEN_SMALL_CHANGES = 1 << 16
-# The rows of a row group, in DuckDB's tables and in its files. Threads share an export by these.
+# The rows of a row group, in DuckDB's tables and in its files. Threads share stored rows in such groups.
 GROUP_ROWS = 122_880
 # Only a flush looks up rows, and it lets many die. Until then the slack is larger by this factor.
 _SLACK_BETWEEN_FLUSHES = 25
@@ -243,13 +243,12 @@ class State:
                 lines = store.export_lines(unlogged)
             if len(lines) <= row_texts.BYTES_MAX:
                 return {_LINES + name: lines}
-        with self._exporting(self._unlogged[name]):
+        with self._database.at_least(self.threads_to_copy(self._unlogged[name])):
             return {name: store.export(f'{unlogged} AND {_apart_from(flush, name)}', durable.parameters())}
 
-    def _exporting(self, rows: int) -> AbstractContextManager[None]:
-        """An export keeps the order of the rows, so it uses several cores even if the query has a single thread."""
-        threads = 1 if self._database.is_short_of_memory else min(cores(), THREADS_MAX, rows // GROUP_ROWS)
-        return self._database.at_least(threads)
+    def threads_to_copy(self, rows: int) -> int:
+        """Copying stored rows keeps their order, so it uses several cores even if the query has a single thread."""
+        return 1 if self._database.is_short_of_memory else min(cores(), THREADS_MAX, rows // GROUP_ROWS)
 
     def _next_part(self, flush: LargeFlush) -> dict[str, bytes]:
         files = {}
@@ -257,7 +256,7 @@ class State:
             if rows.has_parts:
                 start = rows.logged
                 rows.logged = min(rows.end, rows.logged + rows.rows_per_part)
-                with self._exporting(rows.logged - start):
+                with self._database.at_least(self.threads_to_copy(rows.logged - start)):
                     data = self.stores[name].export(_between(start, rows.logged), self.progress.parameters())
                 files[_STAGED + name] = data
                 break

@@ -304,8 +304,8 @@ class View(ViewInput):
                 for output in self._reader.changed_outputs():
                     yield from self._reader.lines_of(output, forms[output], PART_BYTES)
             else:
-                if self._is_ending:  # reading the results takes memory of its own
-                    self._state.clear_spent()
+                if self._is_ending and not self.has_begun_results:
+                    self._prepare_last_results()
                 is_complete = yield from self._reader.next_part(forms, previews, PART_BYTES)
                 if not is_complete:
                     return
@@ -313,6 +313,12 @@ class View(ViewInput):
             if RESULT not in progress.causes:
                 progress.unreleased = 0
                 self._state.compact()
+
+    def _prepare_last_results(self) -> None:
+        """No flush follows, so they get the memory of the other stores. Their order is the same on any threads."""
+        state = self._state
+        state.clear_spent()
+        self._database.use_threads(max(self._database.threads, state.threads_to_copy(state.progress.unreleased)))
 
     def checkpoint(self) -> bytes:
         """The next entry of the changelog, which is empty if nothing has changed."""
