@@ -113,12 +113,6 @@ sink: {{ file: out.txt }}
     return Outcome(job.run('run', job.write('job.yaml', text)), job.digest('out.txt'))
 
 
-def step_before_query(job: Job) -> Outcome:
-    steps = """s.transform(lambda order: {'country': order.country.lower(), 'items': int(order.quantity)})
-s = rainstorm.sql('SELECT country, sum(items) AS items FROM orders GROUP BY 1', orders=s)"""
-    return _stream(job, job.orders('orders.csv', 500_000), steps)
-
-
 def windows_of_folder(job: Job) -> Outcome:
     folder = job.orders('statuses', 300_000, options='(FORMAT csv, PARTITION_BY status)')
     timed = f"timed('{folder}/', 'ts', late := '2h')"

@@ -71,7 +71,6 @@ LARGE_QUERIES = [
         'needs_no_waiting and is_worthwhile and not self.keeps_order',
         'False',
     ),
-    Route('bulk-records', 'step_before_query', 'runtime/query/rows.py', '_ordinary_lines(records)', 'None'),
     Route(
         'first-flush',
         'join_of_tables',

@@ -5,13 +5,12 @@ import unittest
 
 from rainstorm._results import lines_of
 from rainstorm.formats.record import Record
-from rainstorm.formats.uniform_json import uniform_lines
 from rainstorm.runtime.operator import copier_for
 
 
 class Writing(unittest.TestCase):
     def test_alike_records_are_written_like_single_ones(self):
-        choose, templates = random.Random(1), 0
+        choose = random.Random(1)
         columns = [[1, -7, 10**30], ['a', '%s', 'é{}'], ['"', '\\', '\n', '\x7f'], [0.1, 1e15, -0.0], [True, False]]
         columns += [[None, 1, True, 1.0, 'x'], [1.5, float('nan')], [1, [2]], ['ok', '\ud800'], [1e22]]
         for _ in range(100):
@@ -22,10 +21,6 @@ class Writing(unittest.TestCase):
                 records[-1] = dict(reversed(records[-1].items()))
             singly = b''.join(lines_of([record], False, self.fail)[1] for record in records)
             self.assertEqual(lines_of(records, False, self.fail), (70, singly))
-            if (text := uniform_lines(records)) is not None:
-                templates += 1
-                self.assertEqual(text.encode('utf-8', 'backslashreplace') + b'\n', singly)
-        self.assertGreater(templates, 15)
 
 
 class Copying(unittest.TestCase):

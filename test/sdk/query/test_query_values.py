@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-import itertools
 import json
-import random
 import unittest
 from collections import namedtuple
-from contextlib import nullcontext
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
-from types import SimpleNamespace
 from typing import Any, ClassVar
-from unittest import mock
 
 import rainstorm
 from query_task import Task
 from rainstorm._errors import UnsupportedError
-from rainstorm.formats import fast_json
-from rainstorm.runtime.query import rows as conversion
 
 TENTHS = [Decimal('0.10'), Decimal('0.20')]
 RAW = b'\x00\xff\xfe'
@@ -33,25 +26,6 @@ def queried(query: str, rows: list[Any], **options: Any) -> list[Any]:
 
 def column(*values: Any) -> list[dict[str, Any]]:
     return [{'v': one} for one in values]
-
-
-class Routes(unittest.TestCase):
-    def test_many_records_become_the_same_lines_as_few(self) -> None:
-        ordinary = [None, True, 0, -(2**63), 0.0, -0.0, 1e-4, 123456.789, '', 'é\u2028"\\\n\x00', '}, {', ',\n    ']
-        extreme = [2**64, 1e-5, 1e16, float('nan'), float('inf'), '\udc80', RAW, TENTHS[0], [1e-7], {'a': 1}, date.max]
-        table = SimpleNamespace(origin=rainstorm.jsonl()._node, has_lines=False)
-
-        def converted(records: list[Any], threshold: int) -> tuple[Any, ...]:
-            with mock.patch.object(conversion, 'BULK_RECORDS_MIN', threshold):
-                found = conversion.rows_of(records, table, 'rows', is_csv=False)
-            return found.data, found.given, found.picks, [index for index, *_ in found.failed]
-
-        generator = random.Random(1)
-        for has_orjson, odd in itertools.product((True, False), [*ordinary, *extreme]):
-            records = [{'a': generator.choice(ordinary), 'b': generator.choice(ordinary)} for _ in range(70)]
-            generator.choice(records)[generator.choice(['a', 'c', 1])] = odd
-            with nullcontext() if has_orjson else mock.patch.object(fast_json, '_orjson', lambda: None):
-                self.assertEqual(converted(records, 1), converted(records, 100), odd)
 
 
 class Bounded(unittest.TestCase):

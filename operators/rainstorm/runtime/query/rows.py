@@ -14,12 +14,10 @@ from functools import lru_cache
 from math import isfinite
 
 from ..._json_lines import scan
-from ..._results import DICTIONARIES, lines_of
+from ..._results import lines_of
 from ..._rows import Row
 from ...formats.connect import PLACEHOLDER_MARKS, Envelopes, decode_exactly
 from ...formats.empty_strings import QuotedEmpty
-from ...formats.fast_json import flat_lines
-from ...formats.uniform_json import uniform_lines
 from ...formats.values import Digits
 from ...graph.nodes import Source
 from ...graph.query import CHANGES, MESSAGES, ROWS
@@ -39,8 +37,6 @@ if TYPE_CHECKING:
     from ...graph.query import TableInput
     from .topic_table import TopicTable
 
-# Fewer records do not pay for importing orjson.
-BULK_RECORDS_MIN = 200
 # These bytes reveal the changes that need converting: Debezium's envelopes, tombstones and placeholders.
 _UNUSUAL_CHANGES = (b'"payload"', b'\nnull', *(mark.encode() for mark in PLACEHOLDER_MARKS))
 
@@ -137,11 +133,6 @@ def rows_of(
     rows = Rows()
     if form == ROWS and has_envelopes(table):
         records = list(map(with_binary_as_text, records))
-    may_be_ordinary = form == ROWS and not table.has_lines and not is_csv
-    if may_be_ordinary and (data := _ordinary_lines(records)):
-        rows.data = data
-        rows.picks = list(range(len(records)))
-        return rows
     objects = _objects_of(rows, records, table, form, is_csv, columns, convert, topic)
     if is_csv:
         rows.spaced = trim_fields([row for row in objects if type(row) is dict], types or {}, table.spelling)
@@ -227,19 +218,6 @@ def _write_lines(rows: Rows, objects: list[Any], records: Sequence[Any]) -> list
             written.append(fields)
     rows.picks = picks
     return written
-
-
-def _ordinary_lines(records: Sequence[Any]) -> bytes | None:
-    """The lines of many records that need no conversion and have no given type. None for any others."""
-    if len(records) < BULK_RECORDS_MIN or not DICTIONARIES.issuperset(map(type, records)):
-        return None
-    if data := flat_lines(records):
-        return data
-    text = uniform_lines(records)
-    try:
-        return None if text is None else text.encode() + b'\n'
-    except UnicodeEncodeError:  # `lines_of` escapes surrogates
-        return None
 
 
 def _fields_of(record: Any, is_csv: bool, columns: tuple[str, ...]) -> Any:
