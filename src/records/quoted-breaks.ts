@@ -25,7 +25,8 @@ export class QuotedBreaks {
     if (size === 0) return false;
     let isInQuotes = this.#isInQuotes;
     let closedAt = this.#closedAt;
-    for (let i = 0; i < size; i++) {
+    const bytes = Buffer.from(piece.buffer, piece.byteOffset, size);
+    for (let i = isInQuotes ? 0 : bytes.indexOf(QUOTE); i >= 0 && i < size; i++) {
       if (isInQuotes) {
         while (i < size && piece[i] !== QUOTE && piece[i] !== LF) i += 1;
         if (i === size) break;

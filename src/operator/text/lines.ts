@@ -6,7 +6,8 @@
  *   L3  The result is text of the line protocol with exactly one answer for each input, so the task reads
  *       it like that of any other operator.
  */
-import { assert } from '../../core/index.ts';
+import { assert, spareBytes } from '../../core/index.ts';
+import { copyLine, newlineFrom } from '../../tuples/index.ts';
 import type { InputBatch } from '../types.ts';
 
 const LF = 10;
@@ -15,24 +16,46 @@ const VALUE = Buffer.from('value: ');
 const FILTER = Buffer.from('filter\n');
 const FORWARD = Buffer.from('forward\n');
 const EMIT = Buffer.from('emit\n');
+/** The verbs as the numbers that a view writes. */
+const [FORWARD_BEGIN, FORWARD_END] = [0, 4].map((at) => FORWARD.readInt32LE(at));
+const [FILTER_BEGIN, FILTER_END] = [0, 3].map((at) => FILTER.readInt32LE(at));
+/** What `copyLine` may write after a line. */
+const SLACK = 3;
 
 /** The batch as a view that can be searched. */
 export function bufferOf({ text }: Pick<InputBatch, 'text'>): Buffer {
   return Buffer.from(text.buffer, text.byteOffset, text.byteLength);
 }
 
+function viewOf({ buffer, byteOffset, byteLength }: Uint8Array): DataView {
+  return new DataView(buffer, byteOffset, byteLength);
+}
+
 /** What the program reads: each value as a line. */
-export function valuesOf(batch: InputBatch): Buffer {
-  const text = bufferOf(batch);
-  const lines = Buffer.allocUnsafe(text.length);
-  let [at, length] = [0, 0];
-  for (let i = 0; i < batch.count; i++) {
-    const value = text.indexOf(LF, at) + 1 + VALUE.length;
-    at = text.indexOf(LF, value) + 1;
-    assert(at > 0, 'each input has a value');
-    length += text.copy(lines, length, value, at);
-  }
+export function valuesOf(...batches: readonly InputBatch[]): Buffer {
+  const lines = Buffer.allocUnsafe(batches.reduce((sum, { text }) => sum + text.length, 0));
+  const to = viewOf(lines);
+  let length = 0;
+  for (const batch of batches) length = copyValues(batch, to, length);
   return lines.subarray(0, length);
+}
+
+/** Returns the offset after the last value. */
+function copyValues(batch: InputBatch, to: DataView, toAt: number): number {
+  const text = bufferOf(batch);
+  const from = viewOf(text);
+  const size = text.length;
+  let at = 0;
+  let length = toAt;
+  for (let left = batch.count; left > 0; left--) {
+    const keyEnd = newlineFrom(text, from, at + KEY.length, size);
+    assert(keyEnd >= 0, 'each input has a value');
+    const value = keyEnd + 1 + VALUE.length;
+    const copied = copyLine(from, value, size, to, length);
+    at = value + copied;
+    length += copied;
+  }
+  return length;
 }
 
 /** The parts of a batch between `places`, which rise; empty ones are left out. */
@@ -60,6 +83,8 @@ export function lineNamedIn(said: string): number | null {
 
 export interface Kept {
   readonly answers: Buffer;
+  /** See `ScannedAnswers`. */
+  readonly lineLengths: Uint32Array;
   /** Where the first line of the output begins that belongs to a later input, or to none. */
   readonly next: number;
 }
@@ -69,23 +94,54 @@ export interface Kept {
  * value. The first input that fits a line has it.
  */
 export function keepInputs(batch: InputBatch, output: Buffer, from: number): Kept {
-  const text = bufferOf(batch);
-  const answers = Buffer.allocUnsafe(text.length + batch.count * FORWARD.length);
-  let [at, length, next] = [0, 0, from];
-  let end = lineEnd(output, next);
-  for (let i = 0; i < batch.count; i++) {
-    const value = text.indexOf(LF, at) + 1 + VALUE.length;
-    const stop = text.indexOf(LF, value);
-    const size = stop - value;
-    if (size === end - next && output.compare(text, value, stop, next, end) === 0) {
-      length += FORWARD.copy(answers, length);
-      length += text.copy(answers, length, at, stop + 1);
-      next = end + 1;
-      end = lineEnd(output, next);
-    } else length += FILTER.copy(answers, length);
-    at = stop + 1;
+  const { text, count } = batch;
+  const answers = bufferOf({ text: spareBytes.take(text.length + count * FORWARD.length + SLACK) });
+  const lengths = new Uint32Array(3 * count);
+  const [input, to, kept] = [viewOf(text), viewOf(answers), viewOf(output)];
+  const size = text.length;
+  let [at, length, line, next] = [0, 0, 0, from];
+  for (let i = 0; i < count; i++) {
+    // Copying a line also finds its end, so every input is copied, and `filter` then overwrites it.
+    const pair = length + FORWARD.length;
+    const keyBytes = copyLine(input, at, size, to, pair);
+    const valueBytes = copyLine(input, at + keyBytes, size, to, pair + keyBytes);
+    const valueLength = valueBytes - VALUE.length - 1;
+    if (isLine(kept, next, input, at + keyBytes + VALUE.length, valueLength)) {
+      to.setInt32(length, FORWARD_BEGIN, true);
+      to.setInt32(length + 4, FORWARD_END, true);
+      lengths[line++] = FORWARD.length - 1;
+      lengths[line++] = keyBytes - 1;
+      lengths[line++] = valueBytes - 1;
+      length = pair + keyBytes + valueBytes;
+      next += valueLength + 1;
+    } else {
+      to.setInt32(length, FILTER_BEGIN, true);
+      to.setInt32(length + 3, FILTER_END, true);
+      lengths[line++] = FILTER.length - 1;
+      length += FILTER.length;
+    }
+    at += keyBytes + valueBytes;
   }
-  return { answers: answers.subarray(0, length), next };
+  return { answers: answers.subarray(0, length), lineLengths: lengths.subarray(0, line), next };
+}
+
+/** Whether the line of `output` that begins at `from` is these `length` bytes of `text`. */
+function isLine(
+  output: DataView,
+  from: number,
+  text: DataView,
+  at: number,
+  length: number,
+): boolean {
+  const size = output.byteLength;
+  const end = from + length;
+  if (from >= size || end > size || (end < size && output.getUint8(end) !== LF)) return false;
+  let i = 0;
+  for (; i + 4 <= length; i += 4) {
+    if (output.getInt32(from + i, true) !== text.getInt32(at + i, true)) return false;
+  }
+  for (; i < length; i++) if (output.getUint8(from + i) !== text.getUint8(at + i)) return false;
+  return true;
 }
 
 /** The line of `output` that begins at `from`; null at its end. */

@@ -66,6 +66,7 @@ type Input = Buffer | AsyncIterable<InputBatch> | readonly InputBatch[];
 
 interface BatchResult {
   readonly answers: Buffer;
+  readonly lineLengths?: Uint32Array;
   readonly dead: readonly DeadInput[];
 }
 
@@ -176,21 +177,21 @@ export class TextOperator implements Operator {
   async #answer(tickets: readonly Ticket[]): Promise<void> {
     const together = tickets.length > 1 ? await this.#filterTogether(tickets) : null;
     for (const [i, ticket] of tickets.entries()) {
-      const { answers, dead } = together?.[i] ?? (await this.#runBatch(ticket, ticket.place));
-      ticket.resolve({ count: ticket.count, answers, dead, rest: null });
+      const result = together?.[i] ?? (await this.#runBatch(ticket, ticket.place));
+      ticket.resolve({ ...result, count: ticket.count, rest: null });
     }
   }
 
   /** Null when the run failed: then each batch is run alone. */
   async #filterTogether(tickets: readonly Ticket[]): Promise<BatchResult[] | null> {
-    const lines = Buffer.concat(tickets.map(valuesOf));
+    const lines = valuesOf(...tickets);
     const ended = await this.#run(() => lines);
     if (!this.#hasSucceeded(ended)) return null;
     let next = 0;
     const result = tickets.map((ticket) => {
-      const kept = keepInputs(ticket, ended.output, next);
-      next = kept.next;
-      return { answers: kept.answers, dead: [] };
+      const { next: end, ...kept } = keepInputs(ticket, ended.output, next);
+      next = end;
+      return { ...kept, dead: [] };
     });
     this.#expectEnd(ended.output, next);
     return result;
@@ -209,8 +210,7 @@ export class TextOperator implements Operator {
     }
     const lines = valuesOf(batch);
     const ended = await this.#run(() => lines);
-    if (this.#hasSucceeded(ended))
-      return { answers: this.#translate(batch, ended.output), dead: [] };
+    if (this.#hasSucceeded(ended)) return this.#translate(batch, ended.output);
     if (batch.count > 1) return this.#runInParts(batch, place, ended);
     return isSuspect ? this.#markDead(batch, place, ended) : this.#runBatch(batch, place, true);
   }
@@ -236,11 +236,12 @@ export class TextOperator implements Operator {
     return { answers: Buffer.concat(answers), dead };
   }
 
-  #translate(batch: InputBatch, output: Buffer): Buffer {
-    if (this.#options.command.stage !== 'filter') return spreadLines(output, batch.count);
-    const { answers, next } = keepInputs(batch, output, 0);
+  #translate(batch: InputBatch, output: Buffer): BatchResult {
+    if (this.#options.command.stage !== 'filter')
+      return { answers: spreadLines(output, batch.count), dead: [] };
+    const { next, ...kept } = keepInputs(batch, output, 0);
     this.#expectEnd(output, next);
-    return answers;
+    return { ...kept, dead: [] };
   }
 
   /** Fails a filter that has output left at offset `next`, since that matches none of its inputs. */

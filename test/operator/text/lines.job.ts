@@ -14,7 +14,7 @@ import { AnswerScanner } from '../../../src/tuples/index.ts';
 import { batchOf } from '../support.ts';
 
 const value = fc
-  .uint8Array({ maxLength: 4 })
+  .uint8Array({ maxLength: 9 })
   .map((bytes) =>
     Buffer.from(bytes.map((byte) => (byte === 10 ? 13 : byte % 3 === 0 ? byte : 97))),
   );
@@ -39,7 +39,12 @@ test('a filter keeps exactly as many inputs as it wrote lines, in order, each wi
       const kept = lines.filter(() => keeps.next().value);
       const output = joined(kept);
       const cut = ended || kept.at(-1)?.length === 0 ? output : output.subarray(0, -1);
-      const { answers, next } = keepInputs(batchOf(lines), cut, 0);
+      const { answers, lineLengths, next } = keepInputs(batchOf(lines), cut, 0);
+      const answerLines = answers.toString('latin1').split('\n').slice(0, -1);
+      t.deepEqual(
+        [...lineLengths],
+        answerLines.map(({ length }) => length),
+      );
       t.is(lineAt(cut, next), null);
       const passed = [...answers.toString('latin1').matchAll(/^key: k(\d+)$/gm)].map(([, n]) => +n);
       t.deepEqual(
