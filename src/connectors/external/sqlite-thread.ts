@@ -14,10 +14,15 @@ import { failed, temporary } from './errors.ts';
 const BUSY_TIMEOUT_MS = 2000;
 /** How long a thread without a connection keeps its memory. */
 const IDLE_MS = 3000;
+/** A page of lines ends after this many characters or bytes. */
+const PAGE_SIZE = 1024 * 1024;
 /** SQLITE_BUSY, LOCKED, FULL and PROTOCOL. */
 const TEMPORARY_CODES = [5, 6, 13, 15];
 /** SQLITE_ERROR, TOOBIG, CONSTRAINT and MISMATCH. All other codes concern the file or the machine. */
 const STATEMENT_CODES = [1, 18, 19, 20];
+
+/** A SQL function that gives a real as JSON, with its shortest exact digits. SQLite itself would round it. */
+export const REAL_AS_JSON = 'rainstorm_real_as_json';
 
 /** The thread's whole program. It is text, so that it needs no file beside the executable. */
 const PROGRAM = String.raw`
@@ -43,6 +48,33 @@ function load(statement, { text, count, bindings }) {
     statement.run(...values);
   }
 }
+function realAsJson(real) {
+  const text = String(real);
+  if (!Number.isFinite(real)) return '"' + text + '"';
+  return /[.e]/.test(text) ? text : text + '.0';
+}
+function pageOf(lines) {
+  const text = typeof lines[0] === 'string'
+    ? new TextEncoder().encode(lines.join('\n') + '\n')
+    : new Uint8Array(Buffer.concat(lines.flatMap((line) => [line, Uint8Array.of(10)])));
+  return { text, lines: lines.length };
+}
+// An aggregate function gets the rows several times as fast as a loop over them, and in the same order.
+function pagesOf(database, sql) {
+  const pages = [];
+  let [lines, size] = [[], 0];
+  const step = (_, line) => {
+    lines.push(line);
+    size += line.length;
+    if (size < ${PAGE_SIZE}) return 0;
+    pages.push(pageOf(lines));
+    [lines, size] = [[], 0];
+    return 0;
+  };
+  database.aggregate('rainstorm_collect', { start: 0, step });
+  database.exec('WITH rainstorm_query(line) AS (' + sql + ') SELECT rainstorm_collect(line) FROM rainstorm_query');
+  return lines.length > 0 ? [...pages, pageOf(lines)] : pages;
+}
 function answer(connection, request) {
   let isCompiled = false;
   try {
@@ -50,7 +82,9 @@ function answer(connection, request) {
       const { DatabaseSync } = require('node:sqlite');
       connection.database = new DatabaseSync(connection.path, { readOnly: connection.readOnly });
       connection.database.exec('PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}');
+      connection.database.function('${REAL_AS_JSON}', { deterministic: true }, realAsJson);
     }
+    if (request.asLines) return { pages: pagesOf(connection.database, request.sql) };
     const statement = connection.database.prepare(request.sql);
     isCompiled = true;
     const { values = [], count = 0, loaded } = request;
@@ -71,7 +105,8 @@ parentPort.on('message', (connection) => {
   port.on('message', (request) => {
     if (request !== 'close') {
       const reply = answer(connection, request);
-      return port.postMessage({ ...reply, isInTransaction: connection.database?.isTransaction === true });
+      const isInTransaction = connection.database?.isTransaction === true;
+      return port.postMessage({ ...reply, isInTransaction }, reply.pages?.map(({ text }) => text.buffer));
     }
     connection.database?.close();
     port.close();
@@ -94,10 +129,19 @@ export interface TextRows {
 
 export type Runs = readonly (readonly SqliteValue[])[];
 
-type Reply = { readonly isInTransaction: boolean } & (
-  | { readonly rows: SqliteRow[] }
-  | { readonly error: { message: string; errcode?: number; isCompiled: boolean } }
-);
+/** UTF-8 text with a line feed after each of its lines. */
+export interface LinePage {
+  readonly text: Uint8Array;
+  readonly lines: number;
+}
+
+interface Failure {
+  readonly message: string;
+  readonly errcode?: number;
+  readonly isCompiled: boolean;
+}
+
+type Reply<Result> = Result & { readonly isInTransaction: boolean; readonly error?: Failure };
 
 export class SqliteError extends Error {
   /** SQLite's primary result code; 0 if the error came from Node.js. */
@@ -105,7 +149,7 @@ export class SqliteError extends Error {
   /** True if the statement is valid, and failed on its values. */
   readonly blamesRow: boolean;
 
-  constructor({ message, errcode = 0, isCompiled }: Extract<Reply, { error: object }>['error']) {
+  constructor({ message, errcode = 0, isCompiled }: Failure) {
     super(message);
     this.resultCode = errcode & 0xff;
     this.blamesRow = isCompiled && STATEMENT_CODES.includes(this.resultCode);
@@ -169,10 +213,24 @@ export class SqliteThread {
       for (const run of runs) for (const value of run) values.push(value);
       this.#port.postMessage({ sql, values, count: runs.length });
     }
-    const reply: Reply = (await once(this.#port, 'message', { signal: this.#ended.signal }))[0];
+    return (await this.#reply<{ rows: SqliteRow[] }>()).rows;
+  }
+
+  /**
+   * Runs a query whose only column has a line in each row, as text or as a blob. In text, U+FFFD replaces invalid UTF-8.
+   * @throws SqliteError
+   */
+  async lines(sql: string): Promise<LinePage[]> {
+    this.#port.postMessage({ sql, asLines: true });
+    return (await this.#reply<{ pages: LinePage[] }>()).pages;
+  }
+
+  async #reply<Result>(): Promise<Result> {
+    const { signal } = this.#ended;
+    const reply: Reply<Result> = (await once(this.#port, 'message', { signal }))[0];
     this.#isInTransaction = reply.isInTransaction;
-    if ('error' in reply) throw new SqliteError(reply.error);
-    return reply.rows;
+    if (reply.error !== undefined) throw new SqliteError(reply.error);
+    return reply;
   }
 
   /** As of the last statement. Some errors roll a transaction back. */

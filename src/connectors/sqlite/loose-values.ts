@@ -24,15 +24,21 @@ const YEAR_SECONDS = 365 * 86_400;
 const DATE_AS_DIGITS = /^(?:19|20)\d\d(?:0[1-9]|1[0-2])(?:0[1-9]|[12]\d|3[01])$/;
 const NUMBER = /^-?\d/;
 
+/** Whether SQLite may store the values of a type as numbers that need a conversion. */
+export function isLoose(text: string): boolean {
+  const kind = parseType(text)?.kind ?? '';
+  return kind === 'decimal' || kind === 'date' || kind.startsWith('timestamp');
+}
+
 /**
  * Null if every value of the type is stored in its usual form.
- * @param column returns the JSON of all values of the column
+ * @param column returns the JSON of all numbers of the column
  */
-export function conversionTo(text: string, column: () => readonly string[]): Conversion | null {
+export function conversionTo(text: string, column: () => Iterable<string>): Conversion | null {
+  if (!isLoose(text)) return null;
   const type: DataType | null = parseType(text);
   if (type?.kind === 'decimal') return (json) => asDecimal(json, type.scale ?? DEFAULT_SCALE);
-  if (type?.kind !== 'date' && !type?.kind.startsWith('timestamp')) return null;
-  return column().some(isOnlyMilliseconds) ? fromMilliseconds : asTime;
+  return Iterator.from(column()).some(isOnlyMilliseconds) ? fromMilliseconds : asTime;
 }
 
 /**

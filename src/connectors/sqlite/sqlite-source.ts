@@ -9,18 +9,24 @@ import { resolve } from 'node:path';
 import * as z from 'zod';
 import { fault } from '../../core/index.ts';
 import { type FieldTypes, type SourceSpec, sourceTableOf } from '../../job/index.ts';
-import { textOfBytes, wellFormedJson } from '../../kernels/index.ts';
+import { bytesOf } from '../../kernels/index.ts';
+import { LINE_BYTES_MAX, skipLines } from '../../tuples/index.ts';
 import type { ConnectorContext, SourceConnector } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
-import { routeOrReject } from '../external/route-lines.ts';
-import { SqliteError, type SqliteRow, SqliteThread } from '../external/sqlite-thread.ts';
+import { routeOrReject, routeText } from '../external/route-lines.ts';
+import {
+  type LinePage,
+  SqliteError,
+  type SqliteRow,
+  SqliteThread,
+} from '../external/sqlite-thread.ts';
 import type { Source, SourceOptions, SourceStep } from '../source.ts';
 import { nameList } from '../sql/statements.ts';
-import { conversionTo } from './loose-values.ts';
+import { isLoose } from './loose-values.ts';
+import { convertNumbers, lineOf, linesIn, withEscapes } from './row-lines.ts';
 import { declaredFields } from './source-types.ts';
 import { parseAddress, relativeSpelling } from './sqlite-address.ts';
 
-const STEP_ROWS = 8192;
 const SAMPLE_ROWS = 2000;
 export const DESCRIBE_COLUMNS =
   'SELECT name, type, pk FROM pragma_table_xinfo(?) WHERE hidden <> 1';
@@ -29,8 +35,8 @@ type Context = ConnectorContext<object, SourceSpec>;
 
 interface Table {
   readonly columns: readonly SqliteRow[];
-  /** As JSON. */
-  readonly rows: readonly string[];
+  /** The rows, as JSON. */
+  readonly pages: LinePage[];
   readonly digest: string;
 }
 
@@ -63,9 +69,9 @@ export const sqliteSource: SourceConnector<object, { readonly host: string }> = 
 
   /** A row of nulls comes first, so that an empty table has its columns too. */
   async peek(context) {
-    const { columns, rows } = await readTable(context, `LIMIT ${SAMPLE_ROWS}`);
+    const { columns, pages } = await readTable(context, `LIMIT ${SAMPLE_ROWS}`);
     const nulls = columns.map(({ name }) => `${JSON.stringify(String(name))}:null`);
-    return Buffer.from([`{${nulls.join()}}`, ...rows, ''].join('\n'));
+    return Buffer.concat([Buffer.from(`{${nulls.join()}}\n`), ...pages.map(({ text }) => text)]);
   },
 
   async open(context, task) {
@@ -84,34 +90,45 @@ class RowSource implements Source {
   position: RowPosition;
   bytesRead = 0;
   readonly #task: SourceOptions;
-  readonly #rows: readonly string[];
+  /** The rows after `position`. */
+  readonly #pages: LinePage[];
 
-  constructor(context: Context, task: SourceOptions, { rows, digest }: Table) {
+  constructor(context: Context, task: SourceOptions, { pages, digest }: Table) {
     this.name = context.url;
     this.position = (task.from as RowPosition | null) ?? { row: 0, digest };
     this.#task = task;
-    this.#rows = rows;
+    this.#pages = pages;
     if (this.position.digest !== digest) {
       const problem = 'the table has changed since the job began to read it';
       throw failed(context, `${problem}; start over with --restart`);
     }
+    for (let left = this.position.row; left > 0; left -= this.#shift(left).lines);
   }
 
   async take(first: number, most: number): Promise<SourceStep> {
     const { row, digest } = this.position;
-    const rows = this.#rows.slice(row, row + Math.min(most, STEP_ROWS));
-    if (rows.length === 0) return { kind: 'end' };
-    const lines = rows.map((text) => Buffer.from(text));
+    if (this.#pages.length === 0) return { kind: 'end' };
+    const page = this.#shift(most);
     const idOf = (index: number): string => `${this.name}@${row + index}`;
-    const records = await routeOrReject(this.#task, first, { lines, idOf });
-    this.position = { row: row + rows.length, digest };
+    const records = await (page.text.length <= LINE_BYTES_MAX
+      ? routeText(this.#task, first, page)
+      : routeOrReject(this.#task, first, { lines: linesIn(page), idOf }));
+    this.position = { row: row + page.lines, digest };
     this.bytesRead += records.bytes;
     return { ...records, isUnordered: true };
   }
 
+  /** Removes the first page, or its first `most` lines. */
+  #shift(most: number): LinePage {
+    const [{ text, lines }] = this.#pages;
+    const end = lines <= most ? text.length : skipLines(text, 0, text.length, most).end;
+    if (lines <= most) this.#pages.shift();
+    else this.#pages[0] = { text: text.subarray(end), lines: lines - most };
+    return { text: text.subarray(0, end), lines: Math.min(lines, most) };
+  }
+
   async unreadBytes(): Promise<number> {
-    const { row } = this.position;
-    return row === 0 ? 0 : Math.round((this.bytesRead / row) * (this.#rows.length - row));
+    return this.#pages.reduce((sum, { text }) => sum + text.length, 0);
   }
 
   async confirm(): Promise<void> {}
@@ -137,32 +154,27 @@ async function readTable(context: Context, limit = '', queried: FieldTypes = {})
     const columns = await thread.run(DESCRIBE_COLUMNS, [[table]]);
     const names = columns.map(({ name }) => String(name));
     if (names.length === 0) throw failed(context, 'the table does not exist; check its name');
-    const keys = names.map((name) => JSON.stringify(name));
     const { types, typed, boundColumns } = context.spec;
     const isDecoded = (name: string): boolean =>
       types?.[name] === 'binary(hex)' && (typed === true || boundColumns?.includes(name) === true);
-    const cells = names.map((name) => (isDecoded(name) ? hexAsBlob : String)(nameList([name])));
-    const select = async (asBytes: boolean): Promise<string[]> => {
-      const values = cells.map((cell, i) => `${asJson(cell, asBytes)} AS c${i}`);
-      const rows = await thread.run(`SELECT ${values.join()} FROM ${nameList([table])} ${limit}`);
-      const conversions = names.map((name, i) =>
-        Object.hasOwn(queried, name)
-          ? conversionTo(queried[name], () => rows.map((row) => jsonOf(row[`c${i}`])))
-          : null,
-      );
-      const cellOf = (row: SqliteRow, i: number): string => {
-        const json = jsonOf(row[`c${i}`]);
-        return conversions[i]?.(json) ?? json;
-      };
-      return rows.map((row) => `{${keys.map((key, i) => `${key}:${cellOf(row, i)}`).join()}}`);
+    const fields = names.map((name) => ({
+      name,
+      value: (isDecoded(name) ? hexAsBlob : String)(nameList([name])),
+      looseType: Object.hasOwn(queried, name) && isLoose(queried[name]) ? queried[name] : undefined,
+    }));
+    const select = async (line: string): Promise<LinePage[]> => {
+      const pages = await thread.lines(`SELECT ${line} FROM ${nameList([table])} ${limit}`);
+      convertNumbers(pages, fields);
+      return pages;
     };
-    const rows = await select(false);
-    const hash = createHash('sha256');
-    for (const row of rows) hash.update(row);
+    const pages = await select(lineOf(fields));
+    const digest = digestOf(pages);
     // Node.js replaces invalid UTF-8 with U+FFFD. Reading bytes is slower, so only such a table is read again.
     const [{ encoding }] = await thread.run('PRAGMA encoding');
-    const mayBeInvalid = encoding === 'UTF-8' && rows.some((row) => row.includes('\ufffd'));
-    return { columns, rows: mayBeInvalid ? await select(true) : rows, digest: hash.digest('hex') };
+    if (encoding !== 'UTF-8' || !pages.some(({ text }) => bytesOf(text).bytes.includes('\ufffd')))
+      return { columns, pages, digest };
+    const exact = await select(`CAST(${lineOf(fields)} AS BLOB)`);
+    return { columns, pages: exact.map(withEscapes), digest };
   } catch (error) {
     throw error instanceof SqliteError ? error.asFault(context) : error;
   } finally {
@@ -170,22 +182,16 @@ async function readTable(context: Context, limit = '', queried: FieldTypes = {})
   }
 }
 
+/** Stored positions have the digest of the rows without their line feeds. */
+function digestOf(pages: readonly LinePage[]): string {
+  const hash = createHash('sha256');
+  for (const { text } of pages)
+    hash.update(bytesOf(text).bytes.toString('latin1').replaceAll('\n', ''), 'latin1');
+  return hash.digest('hex');
+}
+
 /** SQL for the values of a column whose reader decodes hex. Text that looks like hex is given as its own bytes. */
 function hexAsBlob(column: string): string {
   const looksLikeHex = `typeof(${column}) = 'text' AND lower(substr(${column}, 1, 2)) = '\\x'`;
   return `iif(${looksLikeHex}, CAST(${column} AS BLOB), ${column})`;
-}
-
-/** SQL for the JSON text of a value. JavaScript would round a large integer, and SQLite a real, which stays a number. */
-export function asJson(column: string, asBytes: boolean): string {
-  return `CASE typeof(${column}) WHEN 'integer' THEN CAST(${column} AS TEXT)
-    WHEN 'text' THEN CAST(json_quote(${column} || '') AS ${asBytes ? 'BLOB' : 'TEXT'})
-    WHEN 'blob' THEN json_quote('\\x' || lower(hex(${column}))) ELSE ${column} END`;
-}
-
-export function jsonOf(value: SqliteRow[string] | Uint8Array): string {
-  if (value instanceof Uint8Array) return wellFormedJson(textOfBytes(value));
-  if (typeof value !== 'number') return value ?? 'null';
-  if (!Number.isFinite(value)) return `"${value}"`;
-  return /[.e]/.test(String(value)) ? String(value) : `${value}.0`;
 }

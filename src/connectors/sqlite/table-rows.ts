@@ -3,8 +3,9 @@ import { existsSync } from 'node:fs';
 import type { RowChunk } from '../capabilities/rows.ts';
 import { SqliteError, SqliteThread } from '../external/sqlite-thread.ts';
 import { quoteName } from '../sql/statements.ts';
+import { lineOf, linesIn, withEscapes } from './row-lines.ts';
 import { parseAddress } from './sqlite-address.ts';
-import { asJson, DESCRIBE_COLUMNS, jsonOf } from './sqlite-source.ts';
+import { DESCRIBE_COLUMNS } from './sqlite-source.ts';
 
 const PAGE_ROWS = 500;
 
@@ -20,21 +21,19 @@ export async function* tableRows(
     const names = (await thread.run(DESCRIBE_COLUMNS, [[table]])).map(({ name }) => String(name));
     if (names.length === 0) return;
     // A temporary copy keeps the read lock short, and has row numbers for the pages.
-    const cells = names.map((name, i) => `${asJson(quoteName(name), true)} AS c${i}`);
+    const line = lineOf(names.map((name) => ({ name, value: quoteName(name) })));
     await thread.run(
-      `CREATE TEMP TABLE rainstorm_rows AS SELECT ${cells.join()} FROM main.${quoteName(table)}`,
+      `CREATE TEMP TABLE rainstorm_rows AS SELECT ${line} AS line FROM main.${quoteName(table)}`,
     );
     await thread.run('COMMIT');
-    const labels = names.map((name) => JSON.stringify(name));
+    const [{ encoding }] = await thread.run('PRAGMA encoding');
+    const selected = encoding === 'UTF-8' ? 'CAST(line AS BLOB)' : 'line';
     for (let read = 0; ; read += PAGE_ROWS) {
-      const page = await thread.run(
-        `SELECT * FROM rainstorm_rows WHERE rowid > ${read} ORDER BY rowid LIMIT ${PAGE_ROWS}`,
+      const pages = await thread.lines(
+        `SELECT ${selected} FROM rainstorm_rows WHERE rowid > ${read} ORDER BY rowid LIMIT ${PAGE_ROWS}`,
       );
-      if (page.length === 0) return;
-      const members = page.map((row) =>
-        labels.map((label, i) => `${label}:${jsonOf(row[`c${i}`])}`),
-      );
-      yield { types: {}, rows: members.map((row) => Buffer.from(`{${row.join()}}`)) };
+      if (pages.length === 0) return;
+      yield { types: {}, rows: pages.map(withEscapes).flatMap(linesIn) };
     }
   } catch (error) {
     throw error instanceof SqliteError ? error.asFault(endpoint) : error;

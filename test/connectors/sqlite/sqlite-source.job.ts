@@ -19,6 +19,24 @@ test('SQLite text keeps its bytes that are not UTF-8', async (t) => {
   t.deepEqual(names, ['\udcc5re', '"\udcff', 'Å\ufffd😀', null]);
 });
 
+test('a view of many pages and columns keeps its order and the digits of its numbers', async (t) => {
+  const place = new Place(t);
+  const database = new SqliteThread(join(place.dir, 'wide.db'));
+  const further = Array.from({ length: 120 }, (_, i) => `it's ${i}`);
+  await database.run(`CREATE TABLE numbers AS WITH RECURSIVE up(n) AS
+    (SELECT 1 UNION ALL SELECT n + 1 FROM up WHERE n < 2000) SELECT n FROM up`);
+  await database.run(`CREATE VIEW down AS SELECT n, n / 7.0 AS seventh, 9007199254740993 AS large,
+    ${further.map((name) => `NULL AS "${name}"`).join()} FROM numbers ORDER BY n DESC`);
+  await database.close();
+  const sink = { file: 'out.txt', format: 'value' };
+  await place.done(t, place.job({ sources: ['sqlite:wide.db/down'], stages: [same], sink }));
+  const nulls = further.map((name) => `"${name}":null`).join();
+  const expected = Array.from({ length: 2000 }, (_, i) => 2000 - i).map(
+    (n) => `{"n":${n},"seventh":${n / 7}${n % 7 ? '' : '.0'},"large":9007199254740993,${nulls}}`,
+  );
+  t.true(place.text() === `${expected.join('\n')}\n`);
+});
+
 test('a copy does not decode the text in a BLOB column as hex', async (t) => {
   const place = new Place(t);
   const database = new SqliteThread(join(place.dir, 'files.db'));
