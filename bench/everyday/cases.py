@@ -79,5 +79,7 @@ CASES = {
     'python-unique': _step('unique'),
     'python-process': _step('process'),
     'python-join': _step('join'),
+    'python-timers': _step('timers'),
+    'python-timed-join': _step('timed-join'),
     'job-file': Case(['run', 'grep.yaml'], 'grep', ['sh', '-c', 'grep -e ^id -e ,u1 orders.csv > out.csv'], 'out.csv'),
 }

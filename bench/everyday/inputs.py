@@ -1,4 +1,4 @@
-"""Orders and their users, in every kind of file. The seed chooses the shape of the data as well as its values."""
+"""Orders, users and payments, in every kind of file. The seed chooses the shape of the data as well as its values."""
 
 from __future__ import annotations
 
@@ -43,10 +43,14 @@ def write_inputs(folder: Path, shape: Shape, rows: int) -> None:
         *(f'{_FURTHER_COLUMNS[name]} AS {name}' for name in shape.further_columns),
     ]
     users = f"SELECT 'u' || n AS buyer, 'city ' || hash(n) % 300 AS city FROM range({shape.users}) AS numbers(n)"
+    payments = (
+        'SELECT id, placed + to_seconds(5) AS paid, cents // 50 AS fee FROM orders WHERE hash(id) % 2 = 0 ORDER BY id'
+    )
     with duckdb.connect() as database:
         database.execute('SET enable_progress_bar = false')
         database.execute(f'CREATE TABLE orders AS SELECT {", ".join(columns)} FROM range({rows}) AS numbers(n)')
         database.execute(f"COPY ({users}) TO '{folder}/users.csv'")
+        database.execute(f"COPY ({payments}) TO '{folder}/payments.csv'")
         for suffix in ('csv', 'jsonl', 'parquet', 'csv.gz', 'csv.zst'):
             database.execute(f"COPY orders TO '{folder}/orders.{suffix}'")
         (folder / 'parts').mkdir()

@@ -27,6 +27,20 @@ def located(order: Any, user: Any) -> Row:
     return {'id': order.id, 'city': user.city}
 
 
+def active(order: Any, count: int = 0) -> Generator[Any, None, int]:
+    yield rainstorm.timer('30min')
+    return count + 1
+
+
+def idle(timer: Any, count: int) -> Generator[Row, None, int]:
+    yield {'buyer': timer.key, 'orders': count}
+    return 0
+
+
+def charged(order: Any, payment: Any) -> Row:
+    return {'id': order.id, 'cents': order.cents, 'fee': payment.fee}
+
+
 orders: Any = rainstorm.csv()
 match os.environ['STEP']:
     case 'filter':
@@ -41,4 +55,9 @@ match os.environ['STEP']:
         orders.process(running, key='buyer')
     case 'join':
         orders.join(rainstorm.csv(os.path.realpath('users.csv')), key='buyer')(located)
+    case 'timers':
+        orders.timed('placed', late='0s').process(active, key='buyer', on_timer=idle)
+    case 'timed-join':
+        payments = rainstorm.csv(os.path.realpath('payments.csv')).timed('paid', late='0s')
+        orders.timed('placed', late='0s').join(payments, key='id', after='1min')(charged)
 orders.run()
