@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections import deque
 from functools import cache, lru_cache
-from heapq import heappop, heappush
 from itertools import count, repeat
 from operator import itemgetter
 from os.path import basename
@@ -23,6 +22,7 @@ from .chunk import FOREVER, NEVER
 from .context import Failure
 from .operator import StatefulOperator, copy_record
 from .results import RECORD, TIMER, Results
+from .timer_queue import TimerQueue
 from .undo import Journal, Undo
 
 TYPE_CHECKING = False
@@ -45,8 +45,7 @@ if TYPE_CHECKING:
     Pending = tuple[int, Any, int, Any, str | None]  # a `Due`, a unique number, the key and the timer's name
     Request = tuple[str | None, int | None]  # a timer's name, and its time unless it is cancelled
     Call = tuple[Any, Any, Any]  # the record or timer, its key, and the place of its results
-    # For the stamp of a call, the start of the `Cause` of its timers. Without one, it cannot set any.
-    CauseOf = Callable[[Stamp], tuple[int, int, Any] | None]
+    Origin = tuple[int, int, Any]  # a `Cause` without its number
 
 # A key is stored as a list of these. Equal keys can look different, like 1 and 1.0, so `SETTERS` has the key of the
 # call that set each timer. It is absent while all calls have had a key of `_PLAIN_KEYS`.
@@ -55,10 +54,12 @@ _PLAIN_KEYS = frozenset((str, int, type(None)))
 # A returned state of these types needs no check.
 _PLAIN_STATES = frozenset((int, float, str, bool, tuple, list, dict, set))
 _AFTER_ALL_TIMERS = (FOREVER,)
-# The cause in the heap's entry for the keys on disk.
+# The cause in the queue's entry for the keys on disk.
 _BEFORE_ALL_TIMERS = ()
 # A timer that sets itself for the present time stops event time. After a chain of so many, only so many more may fire.
 CHAIN_TIMERS, STALLED_TIMERS_MAX = 100, 100_000
+# The queue is rebuilt when it has doubled and grown by this many entries, most of which may be stale.
+STALE_TIMERS = 32_768
 # Dates such as 20261224 are larger. A smaller number is a time in 1970, and was probably meant as a delay.
 DURATION_LIKE = 19_000_000
 
@@ -94,11 +95,6 @@ def _note_setter(entry: list[Any], key: Any, requests: list[Request], may_set: b
             entry[SETTERS][name] = key
 
 
-def _record_cause(stamp: Stamp) -> tuple[int, int, Any]:
-    time, (_, rank), _, _ = stamp
-    return time, 0, (time, rank)
-
-
 class ProcessOperator(StatefulOperator):
     node: Process
 
@@ -107,36 +103,38 @@ class ProcessOperator(StatefulOperator):
         self.keys = self.state.table('keys')
         self.results = Results(self)
         self._runs = {step: self._run_of(step) for step in node.steps()}
-        self._heap: list[Pending] = []
-        self._heap_limit = 1024
+        self._timers = TimerQueue()
+        self._timers_limit = STALE_TIMERS
         self._pushes = count()
         self._reader: TimeReader | None = None
         self._stalled_at, self._stalled = 0, 0
         self.undo = self._undo = Undo(context, node.steps(), self._repeat, node.is_repeatable)
         self.state.order_of = {'keys': _deadline}.get
-        self.state.on_load, self.state.on_spill = self._schedule, self._rebuild_heap
+        self.state.on_load, self.state.on_spill = self._schedule, self._rebuild_timers
 
     def rebuild(self) -> None:
         super().rebuild()
-        self._rebuild_heap()
+        self._rebuild_timers()
 
-    def _rebuild_heap(self) -> None:
+    def _rebuild_timers(self) -> None:
         """This also drops the entries of timers that have been replaced."""
-        self._heap.clear()
-        for key, entry in self.keys.data.items():
-            self._schedule(key, entry)
+        self._timers.reset([one for key, entry in self.keys.data.items() for one in self._pending(key, entry)])
         self._schedule_spilled()
-        self._heap_limit = 2 * len(self._heap) + 1024
+        self._timers_limit = 2 * self._timers.size + STALE_TIMERS
+
+    def _pending(self, key: Any, entry: list[Any]) -> Iterator[Pending]:
+        for name, (at, cause) in entry[TIMERS].items():
+            yield at, cause, next(self._pushes), key, name
+        if entry[EXPIRY] is not None:
+            yield entry[EXPIRY], _AFTER_ALL_TIMERS, next(self._pushes), key, None
 
     def _schedule(self, key: Any, entry: list[Any]) -> None:
-        for name, (at, cause) in entry[TIMERS].items():
-            heappush(self._heap, (at, cause, next(self._pushes), key, name))
-        if entry[EXPIRY] is not None:
-            heappush(self._heap, (entry[EXPIRY], _AFTER_ALL_TIMERS, next(self._pushes), key, None))
+        for pending in self._pending(key, entry):
+            self._timers.push(pending)
 
     def _schedule_spilled(self) -> None:
         if (at := self.keys.first_spilled()) is not None:
-            heappush(self._heap, (at, _BEFORE_ALL_TIMERS, next(self._pushes), None, None))
+            self._timers.push((at, _BEFORE_ALL_TIMERS, next(self._pushes), None, None))
 
     def holds_states(self, table: Any) -> bool:
         return bool(table == 'keys')
@@ -161,10 +159,10 @@ class ProcessOperator(StatefulOperator):
         records = chunk.read()
         self.context.active = chunk
         self.keys.fetch(keys)
-        if self.node.uses_time or self._heap or chunk.events:  # an edited step may still have stored timers
-            self._call_each(self.node.step, self._in_event_time(chunk, records, ranks, fail), _record_cause, fail)
+        if self.node.uses_time or self._timers.size or chunk.events:  # an edited step may still have stored timers
+            self._call_each(self.node.step, self._in_event_time(chunk, records, ranks, fail), fail, is_timed=True)
         else:
-            self._call_each(self.node.step, zip(records, keys, self.results.follow(chunk, ranks)), None, fail)
+            self._call_each(self.node.step, zip(records, keys, self.results.follow(chunk, ranks)), fail, is_timed=False)
         if failed:
             self.report(chunk, failed, {0: self.node.label})
         self.results.finish()
@@ -173,12 +171,12 @@ class ProcessOperator(StatefulOperator):
         self, chunk: Chunk, records: Iterator[Any], ranks: Sequence[Any], fail: Callable[[Exception, Any], None]
     ) -> Iterator[Call]:
         """Before the call for each record, fire the timers that precede it, and delete its key if that has expired."""
-        heap, entries, ttl, times = self._heap, self.keys.data, self.node.ttl, chunk.times or repeat(0)
+        timers, entries, ttl, times = self._timers, self.keys.data, self.node.ttl, chunk.times or repeat(0)
         origins = repeat(None) if chunk.origins is None else chunk.origins
         for record, key, time, own, rank, origin in zip(
             records, chunk.keys or (), times, chunk.events or times, ranks, origins
         ):
-            if heap and heap[0][0] < time:
+            if timers.first_time < time:
                 self._fire_before(time, False)
             if ttl and key in entries and (entries[key][EXPIRY] or FOREVER) <= time:
                 self._expire(key, time, (RECORD, rank))
@@ -203,9 +201,9 @@ class ProcessOperator(StatefulOperator):
         self.forward(watermark)
 
     def _fire_before(self, now: int, has_ended: bool) -> None:
-        heap = self._heap
-        while heap and heap[0][0] < now:
-            at, cause, _, key, name = heappop(heap)
+        timers = self._timers
+        while timers.first_time < now:
+            at, cause, _, key, name = timers.pop()
             if not cause:
                 self.state.load_due(self.keys, at, has_ended)
                 self._schedule_spilled()
@@ -217,7 +215,7 @@ class ProcessOperator(StatefulOperator):
                 if entry[EXPIRY] is not None and entry[EXPIRY] <= at:
                     self.keys.delete(key)
                 elif entry[EXPIRY] is not None:
-                    heappush(heap, (entry[EXPIRY], cause, next(self._pushes), key, None))
+                    timers.push((entry[EXPIRY], cause, next(self._pushes), key, None))
             elif entry[TIMERS].get(name) == (at, cause):
                 del entry[TIMERS][name]
                 setter = entry[SETTERS].pop(name, key) if len(entry) > SETTERS else key
@@ -245,7 +243,7 @@ class ProcessOperator(StatefulOperator):
             fail(TypeError(f'{self.node.label} has a stored timer, but no on_timer= function'), timer)
             return
         stamp = now, rank or (TIMER, cause), None, at if at < now else None
-        self._call_each(step, [(timer, key, stamp)], lambda _: None if has_ended else (now, depth, cause[2:]), fail)
+        self._call_each(step, [(timer, key, stamp)], fail, True, None if has_ended else (now, depth, cause[2]))
 
     def _state_of(self, key: Any) -> Any:
         entry = self.keys.data.get(key)
@@ -282,16 +280,23 @@ class ProcessOperator(StatefulOperator):
         self.results.flush()
 
     def _call_each(
-        self, step: Step, calls: Iterable[Call], cause_of: CauseOf | None, fail: Callable[[Exception, Any], None]
+        self,
+        step: Step,
+        calls: Iterable[Call],
+        fail: Callable[[Exception, Any], None],
+        is_timed: bool,
+        origin: Origin | None = None,
     ) -> None:
         """Call the function, and apply its effects only if it returns. This runs for each record, so it is flat.
 
-        With `cause_of`, each place is a `Stamp`. Without it, no key has a timer or an expiry.
+        If `is_timed`, each place is a `Stamp`. Otherwise no key has a timer or an expiry.
+        `origin` is that of the timers that a timer sets. Without one, it cannot set any.
         """
         node, undo, results, run = self.node, self._undo, self.results, self._runs[step]
         entries, logged = self.keys.data, self.keys.fresh if self.keys.is_logged else {}
         is_saving, is_initial = undo.is_saving, node.initial.equals
         values, places, limit = results.values, results.places, results.limit
+        is_record = step is node.step
         requests: list[Request] = []
         for argument, key, place in calls:
             try:
@@ -310,16 +315,19 @@ class ProcessOperator(StatefulOperator):
                 if is_new := entry is None:
                     entry = [new, {}, None]
                 entry[STATE] = new
-                if cause_of:
-                    self._set_deadlines(key, entry, requests, place[0], cause_of(place), step is node.step)
-                if not (cause_of and entry[TIMERS]) and is_initial(new):
+                if is_timed:
+                    now = place[0]
+                    if is_record:
+                        origin = now, 0, (now, place[1][1])
+                    self._set_deadlines(key, entry, requests, now, origin, is_record)
+                if not (is_timed and entry[TIMERS]) and is_initial(new):
                     self.keys.delete(key)
                 elif is_new:
                     entries[key] = logged[key] = entry
                 else:
                     logged[key] = entry
-                if cause_of and len(self._heap) > self._heap_limit:
-                    self._rebuild_heap()
+                if is_timed and self._timers.size > self._timers_limit:
+                    self._rebuild_timers()
             except Exception as error:
                 results.discard(place)
                 fail(error, argument)
@@ -334,22 +342,23 @@ class ProcessOperator(StatefulOperator):
         entry: list[Any],
         requests: list[Request],
         now: int,
-        cause: tuple[int, int, Any] | None,
+        origin: Origin | None,
         renews: bool,
     ) -> None:
         """Set and cancel the key's timers, and set its expiry."""
         if self.node.on_timer is not None and (len(entry) > SETTERS or type(key) not in _PLAIN_KEYS):
-            _note_setter(entry, key, requests, cause is not None)
-        for number, (name, at) in enumerate(requests):
+            _note_setter(entry, key, requests, origin is not None)
+        number = 0
+        for name, at in requests:
             if at is None:
                 entry[TIMERS].pop(name, None)
-            elif cause is not None:
-                set_at, depth, root = cause
-                due = entry[TIMERS][name] = max(at, now), (set_at, depth, root[0] if depth else root, number)
-                heappush(self._heap, (*due, next(self._pushes), key, name))
+            elif origin is not None:
+                at, cause = entry[TIMERS][name] = at if at > now else now, origin + (number,)
+                self._timers.push((at, cause, next(self._pushes), key, name))
+            number += 1
         if self.node.ttl and (renews or entry[EXPIRY] is None):
             if entry[EXPIRY] is None:
-                heappush(self._heap, (now + self.node.ttl, _AFTER_ALL_TIMERS, next(self._pushes), key, None))
+                self._timers.push((now + self.node.ttl, _AFTER_ALL_TIMERS, next(self._pushes), key, None))
             entry[EXPIRY] = now + self.node.ttl
 
     def _run_of(self, step: Step) -> Callable[..., Any]:

@@ -31,7 +31,7 @@ class Timers(unittest.TestCase):
         for second, counts in (59, [2]), (60, [1, 1]), (61, [1, 1]):
             self.assertEqual([count for _, count in results_of(counted, 0, second, ttl='1min')], counts)
 
-    def test_a_timer_has_the_key_that_set_it_after_its_heap_is_rebuilt(self):
+    def test_a_timer_has_the_key_that_set_it_after_its_queue_is_rebuilt(self):
         def armed(record, count=0):
             yield rainstorm.timer('1min', name=record['name'])
             return count + 1
@@ -41,7 +41,8 @@ class Timers(unittest.TestCase):
         stream = rainstorm.jsonl().timed('at')
         stream.transform(lambda record: {**record, 'name': (setters + replaced)[record['n']][1]})
         stream.process(armed, key=lambda record: (setters + replaced)[record['n']][0], on_timer=due)
-        results = stream.test(*({'n': n, 'at': START} for n in range(len(setters + replaced))))
+        with mock.patch.object(process, 'STALE_TIMERS', 1024):
+            results = stream.test(*({'n': n, 'at': START} for n in range(len(setters + replaced))))
         self.assertEqual([repr(key) for key, _ in results], ['1', '1.0', 'True', '2', '(3.0,)', "'busy'"])
 
     def test_a_timer_that_is_not_yielded_ends_the_run_and_names_its_line(self):
