@@ -31,6 +31,8 @@ LARGE_BYTES = 16 * 1024
 PATCHES_MAX = 64
 # Beyond this, the bases of all values that did not just change are forgotten.
 BASES_BYTES_MAX = 32 * 1024 * 1024
+# Fewer records are not worth storing by column.
+COLUMN_RECORDS_MIN = 64
 PROBE_BYTES = 32
 SEARCH_BYTES = 64 * 1024
 
@@ -60,7 +62,7 @@ class Patches:
         old = self._take_bases(step, tables)
         count = sum(len(values) for values, _ in tables.values())
         if not old and step not in self._mostly_large:
-            data = pickled(step, tables)
+            data = pickled(step, {name: _compact(name, changes) for name, changes in tables.items()})
             if len(data) < LARGE_BYTES * max(count, 1) or SORTING in tables:
                 return data, False
         size = 0
@@ -121,6 +123,15 @@ class Patches:
                 if not bases:
                     del kept[name]
         return taken
+
+
+def _compact(name: Any, changes: TableChanges) -> TableChanges:
+    values, gone = changes
+    if name not in ENTRY_TABLES or len(values) < COLUMN_RECORDS_MIN:
+        return changes
+    from .entry_columns import in_columns
+
+    return in_columns(values), gone
 
 
 def _patch(base: Base | None, data: bytes) -> tuple[Patch, Base]:
