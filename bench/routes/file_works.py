@@ -95,13 +95,6 @@ def mutable_state_in_plain_python(job: Job) -> Outcome:
     return _plain_stream(job, job.orders('orders.csv', 30_000), steps)
 
 
-def decimal_commas(job: Job) -> Outcome:
-    prices = [f"replace((price * {rate})::DECIMAL(9, 2)::VARCHAR, '.', ',') AS price{rate}" for rate in (1, 2, 3)]
-    source = job.orders('commas.csv', 300_000, f'country, {", ".join(prices)}', "(DELIMITER ';')")
-    steps = "s.aggregate({'top': agg.max('price1')}, key='country')"
-    return _plain_stream(job, source, steps, "decimal=','")
-
-
 def compiled_filter(job: Job) -> Outcome:
     source = ROOT / 'bench/operators/filter.c'
     subprocess.run(['gcc', '-std=c23', '-O2', '-o', job.folder / 'pick', source], check=True)

@@ -61,7 +61,6 @@ PYTHON_STEPS = [
         'CALLS_MIN + journal.size // BYTES_PER_CALL',
         '1',
     ),
-    Route('decimal-columns', 'decimal_commas', 'formats/decimal_columns.py', 'len(shapes) == len(rows)', 'False'),
 ]
 LARGE_QUERIES = [
     Route(

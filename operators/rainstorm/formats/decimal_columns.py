@@ -2,7 +2,7 @@
 
 The check is that of `src/job/decimal-columns.ts`, which has the kinds of columns. Under the engine, that applies it.
 
-For speed, values are examined by their *shape*, in which every digit but a leading zero is 1. Thus `2.500,50` and
+For speed, the check examines values by their *shape*, in which every digit but a leading zero is 1. Thus `2.500,50` and
 `7.125,99` are both `1.111,11`, and a batch has only a few shapes.
 """
 
@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from operator import itemgetter
 
-from .._decimals import ADDRESS, COMMA_NUMBER, GROUPS, NUMBER_LENGTH, SURE, is_point, with_point
+from .._decimals import ADDRESS, COMMA_NUMBER, SURE, is_point, with_point
 from .._encoding import Unreadable
 
 TYPE_CHECKING = False
@@ -36,15 +36,7 @@ _REASONS = {
 
 def convert_column(rows: Sequence[list[str]], place: int) -> None:
     """Applies `with_point` to a column."""
-    values = _joined_column(rows, place)
-    if _has_nothing_to_convert(values):
-        return
-    shapes = _shapes_of(values)
-    are_numbers = all(len(shape) <= NUMBER_LENGTH and COMMA_NUMBER.fullmatch(shape) for shape in set(shapes) - {''})
-    if are_numbers and len(shapes) == len(rows):  # otherwise a value contains the separator
-        for row, number in zip(rows, values.translate(GROUPS).split(_SEPARATOR)):
-            if number:
-                row[place] = number
+    if _has_nothing_to_convert(_joined_column(rows, place)):
         return
     for row in rows:
         if len(row) > place and not row[place].isdigit():
