@@ -47,12 +47,6 @@ def windows_in_two_tasks(job: Job) -> Outcome:
     return _stream(job, job.orders('orders.csv', 500_000), WINDOWS, '--tasks', '2')
 
 
-def many_keys_in_two_tasks(job: Job) -> Outcome:
-    """A function that calls `range` does not count as cheap, so the plan is cut."""
-    steps = "s.aggregate(lambda order, n=0: n + len(range(1)), name='n', key='id')\ns.filter(lambda r: r['id'] < '11')"
-    return _stream(job, job.orders('ids.csv', 500_000, 'id % 150000 AS id, quantity'), steps, '--tasks', '2')
-
-
 def one_line_functions(job: Job) -> Outcome:
     steps = """
 @s.filter

@@ -41,13 +41,6 @@ PYTHON_STEPS = [
         'None',
     ),
     Route(
-        'key-slots',
-        'many_keys_in_two_tasks',
-        'state/slots.py',
-        '[(crc * 0x9E3779B1 & 0xFFFFFFFF) * SLOTS >> 32 for crc in map(crc32, map(str.encode, keys))]',
-        'list(map(slot_of, keys))',
-    ),
-    Route(
         'undo-rollback',
         'mutable_state',
         'runtime/undo.py',

@@ -21,7 +21,7 @@ from itertools import compress, count, groupby, repeat
 from .._loop import Loop
 from .._warnings import note
 from ..state.nan_keys import canonical
-from ..state.slots import slots_of
+from ..state.slots import slot_of
 from .chunk import FOREVER, NEVER, SCATTERED, Chunk, picker
 from .merge import Merge
 from .messages import WATERMARK, OutgoingRecords, control_message, record_message
@@ -118,12 +118,12 @@ class Port:
     def slots_of(self, keys: Sequence[Any]) -> Sequence[int]:
         known = self._slot_of
         if known is None:
-            return slots_of(keys)
+            return list(map(slot_of, keys))
         try:
             return picker(keys)(known)
         except KeyError:
             new = list(set(keys).difference(known))
-            known.update(zip(new, slots_of(new)))
+            known.update(zip(new, map(slot_of, new)))
             if len(known) > CACHED_KEYS:
                 self._slot_of = None
             return picker(keys)(known)

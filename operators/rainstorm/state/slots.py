@@ -9,7 +9,6 @@ from .key_text import text_of_key
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
     from typing import Any
 
 SLOTS = 1024
@@ -20,11 +19,3 @@ def slot_of(key: Any) -> int:
     """The same for equal keys, in every process and version of Python."""
     # CRC-32 is linear, so similar keys need the multiplication to spread over all slots.
     return (crc32(text_of_key(key).encode('utf-8', 'surrogatepass')) * 0x9E3779B1 & 0xFFFFFFFF) * SLOTS >> 32
-
-
-def slots_of(keys: Sequence[Any]) -> list[int]:
-    """`slot_of` for each key. Hashing a string again is faster than a cache that many keys overflow."""
-    try:
-        return [(crc * 0x9E3779B1 & 0xFFFFFFFF) * SLOTS >> 32 for crc in map(crc32, map(str.encode, keys))]
-    except (TypeError, UnicodeEncodeError):
-        return list(map(slot_of, keys))

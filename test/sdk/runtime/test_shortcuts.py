@@ -15,7 +15,6 @@ from rainstorm._time import TimeReader, iso
 from rainstorm.formats.row_columns import ColumnPiece
 from rainstorm.formats.time_parts import TimeParts
 from rainstorm.runtime.chunk import SourceChunk
-from rainstorm.state.slots import slot_of, slots_of
 
 SECONDS = ['2026-03-01T10:00:00', '2026-03-01 23:59:60', '2026-02-30T10:00:00', '2026-03-01t24:00:00',
            '0001-01-01T00:00:00', '9999-12-31T23:59:59', '2026-03-01T10:00+01', '2026-03-01T10:61:00',
@@ -131,10 +130,6 @@ s.to('out')
         lines = [{'id': n, 'a': n % 2, 'b': 'nan' if n > 40 else n % 3} for n in range(80)]
         engine = run_job(script, {'in': ''.join(f'{json.dumps(one)}\n' for one in lines)}, 2, random.Random(6))
         self.assertEqual(sorted(engine.sinks['out']), [0, 1, 2, 3, 4, 5, 41, 42])
-
-    def test_keys_have_the_same_slots_together_as_alone(self):
-        for keys in ['a', 'é', ''], ['a', '\udc80'], ['a', 1, (1, 'b')]:
-            self.assertEqual(slots_of(keys), list(map(slot_of, keys)))
 
 
 if __name__ == '__main__':
