@@ -34,13 +34,6 @@ PYTHON_STEPS = [
     Route('held-records', 'windows', 'runtime/clock.py', 'context.may_hold', 'False'),
     Route('regular-rows', 'filtered_csv', '_table.py', 'regular_lines(text, delimiter, len(self.names))', 'None'),
     Route(
-        'column-totals',
-        'totals_of_parquet',
-        'runtime/aggregation.py',
-        'chunk.split_columns(list(self._variables))',
-        'None',
-    ),
-    Route(
         'undo-rollback',
         'mutable_state',
         'runtime/undo.py',

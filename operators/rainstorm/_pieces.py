@@ -44,10 +44,6 @@ class Piece:
         """Record `at` as the source has it."""
         return self.origins[at]
 
-    def columns(self, names: Sequence[str], start: int, end: int) -> list[list[Any]] | None:
-        """These fields of some records, if that is faster than creating rows."""
-        return None
-
     def line(self) -> int:
         """The line, from 1, at which the newest record begins."""
         return self.line_of(max(0, self.size - length_hint(self.cursor) - 1))

@@ -17,7 +17,7 @@ from .._rows import Row, row_of, row_type
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping
     from typing import Any
 
 _FORMATS: dict[str, Any] = {
@@ -112,13 +112,6 @@ class ColumnPiece(Piece):
         stored = self.stored[name]
         is_plain = stored.kind != 'json' and not self._is_converted(name)
         return stored.stream(start) if is_plain else self.column(name)[start:]
-
-    def columns(self, names: Sequence[str], start: int, end: int) -> list[list[Any]] | None:
-        if self._converters or not self.stored.keys() >= set(names):
-            return None  # a value of any column may fail its row
-        self._records = None  # the cursor will move without them
-        columns = [self.column(name)[start:end] for name in names]
-        return None if self.errors else columns
 
     def column(self, name: str) -> list[Any]:
         if name not in self._values:

@@ -22,7 +22,6 @@ class Reducer:
     steps: tuple[Step, ...] = ()
     changes_records = False
     ignores_order = False  # the final state is the same in any order of the records
-    reads_only_columns = False  # it needs nothing of a record but the fields that `columns` names
 
     def new(self) -> Any:
         raise NotImplementedError

@@ -68,10 +68,6 @@ class Aggregation(Windowed):
         self.before, self.after = before, after
         self.has_lines = first.inputs[0].kind == 'source' and not graph.has_rows(first.inputs[0])
         self.has_rows = graph.has_rows(node.inputs[0])
-        # For totals of Parquet columns, the loop gets a variable for each column instead of rows.
-        is_columnar = node.reducer.reads_only_columns and node.key.function is None and not (before or node.uses_time)
-        names = dict.fromkeys((*(node.key.fields or ()), *node.reducer.columns())) if is_columnar else {}
-        self._variables = {name: f'c{place}' for place, name in enumerate(names)}
         self.starts: list[int] = []  # a heap of the open windows
         self.is_open: set[int] = set()
         self.loop = FusedLoop(self, self._write)
@@ -106,8 +102,6 @@ class Aggregation(Windowed):
         results: list[Any] = []
         left: list[int] = []
         given = {name: column for name, column in columns.items() if column is not None}
-        if self._variables:
-            given.update(zip(self._variables.values(), chunk.split_columns(list(self._variables)) or ()))
         reached, failed = self.loop.run(chunk, given, results.append, left)
         count_steps(self, [*self.before, self.node, *self.after], [*reached, len(results)])
         if failed:
@@ -242,8 +236,6 @@ class Aggregation(Windowed):
         for step in plain_steps(self.context, self.before):
             step.write(loop)
             loop.count()
-        if 'c0' in given:
-            loop.form = self._variables
         if 'k' not in given:
             self.node.key.write(loop, self.has_rows)
         if self.node.calendar is not None:

@@ -69,14 +69,6 @@ class Chunk:
         self.cursor = iter(self.values)
         return self.cursor
 
-    def split_columns(self, names: Sequence[str]) -> list[list[str]] | None:
-        """These fields of all records, if that is faster than creating rows. `read` then gives only stand-ins."""
-        return None
-
-    def record_of(self, item: Any) -> Any:
-        """The record for which `read` has given `item`."""
-        return item
-
     def left(self) -> int:
         return length_hint(self.cursor)
 
@@ -135,7 +127,6 @@ class SourceChunk(Chunk):
     def __init__(self, piece: Piece, size: int, dialect: Dialect | None = None) -> None:
         super().__init__(piece.origins, None, None, range(piece.size), ALONE)
         self.cursor, self._piece, self._size = piece.cursor, piece, size
-        self._reads_lines = False
         self._records = piece.records
         if piece.has_invalid_text:
             self._records = map(self._valid_text, self._records)
@@ -144,17 +135,7 @@ class SourceChunk(Chunk):
             self._records = map(_whole_row, self._records, repeat(trusts_quotes))
 
     def read(self) -> Iterator[Any]:
-        records = self.cursor if self._reads_lines else self._records
-        return records if self._size == self.left() else islice(records, self._size)
-
-    def split_columns(self, names: Sequence[str]) -> list[list[str]] | None:
-        start = self._piece.size - self.left()
-        columns = self._piece.columns(names, start, start + self._size)
-        self._reads_lines = columns is not None
-        return columns
-
-    def record_of(self, item: Any) -> Any:
-        return next(self._piece.made(iter((item,)))) if self._reads_lines else item
+        return self._records if self._size == self.left() else islice(self._records, self._size)
 
     def _valid_text(self, record: Any) -> Any:
         """Looks at the source's line or fields, because a parsed record may have a surrogate from an escape."""

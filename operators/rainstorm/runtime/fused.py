@@ -61,7 +61,7 @@ class FusedLoop:
                 failure.retry = self._operator.name, RESULT, (record, None, None, None, None)
                 context.failed(failure)
             else:
-                failed.append((chunk.index(), error, chunk.record_of(record)))
+                failed.append((chunk.index(), error, record))
 
         records = chunk.read()
         context.active, left = chunk, chunk.left()

@@ -9,12 +9,9 @@ from unittest import mock
 import rainstorm
 from fake_engine import run_job
 from harness import Pipeline, form_of
-from rainstorm import agg
 from rainstorm._table import Dialect, TableReader
 from rainstorm._time import TimeReader, iso
-from rainstorm.formats.row_columns import ColumnPiece
 from rainstorm.formats.time_parts import TimeParts
-from rainstorm.runtime.chunk import SourceChunk
 
 SECONDS = ['2026-03-01T10:00:00', '2026-03-01 23:59:60', '2026-02-30T10:00:00', '2026-03-01t24:00:00',
            '0001-01-01T00:00:00', '9999-12-31T23:59:59', '2026-03-01T10:00+01', '2026-03-01T10:61:00',
@@ -58,27 +55,6 @@ class Shortcuts(unittest.TestCase):
             with mock.patch('rainstorm._table.regular_lines', return_value=None):
                 general = rows(text)
             self.assertEqual(rows(text), general, repr(text))
-
-    def test_totals_of_columns_are_those_of_rows(self):
-        def run(data, key, emit):
-            stream, failures = rainstorm.csv(), []
-            totals = {'n': agg.count(), 'given': agg.count('b'), 'sum': agg.sum('b'), 'last': agg.last('c d')}
-            stream.aggregate(totals, key=key, emit=emit)
-            pipeline = Pipeline(stream, lambda one: failures.append((one.line, dict(one.record), str(one.error))))
-            return pipeline.take(ColumnPiece(data, 60, True)) + pipeline.finish(), failures
-
-        dice, split = random.Random(3), SourceChunk.split_columns
-        for key, emit in product((None, 'a', ['c d', 'a']), ('end', 'each')):
-            values = 'xy', ('1', '2.5', '', 'many'), 'pq'
-            columns = [''.join(f'{dice.choice(one)}\n' for _ in range(60)).encode() for one in values]
-            head = json.dumps([[name, 'text', 0, len(one)] for name, one in zip(('a', 'b', 'c d'), columns)]).encode()
-            data = b''.join([len(head).to_bytes(4, 'little'), head, *columns])
-            with mock.patch.object(SourceChunk, 'split_columns', return_value=None):
-                general = run(data, key, emit)
-            with mock.patch('rainstorm.runtime.context.CACHED_RECORDS', 7):
-                with mock.patch.object(SourceChunk, 'split_columns', autospec=True, side_effect=split) as spy:
-                    self.assertEqual(run(data, key, emit), general)
-            self.assertTrue(general[0] and general[1] and spy.call_args.args[0]._reads_lines)
 
     def test_records_that_are_held_between_chunks_leave_in_order_and_keep_their_lines(self):
         def collect(record, seen=()):
