@@ -115,9 +115,9 @@ export function isOtherHeader({ fields }: SampleRow, header: readonly string[]):
 }
 
 export function isSameRow(fields: readonly string[], others: readonly string[]): boolean {
-  const [first = '', ...rest] = fields;
-  const row = [first.replace(/^\ufeff/, ''), ...rest]; // each file may have a byte order mark
-  return row.length === others.length && row.every((field, i) => field === others[i]);
+  if (Math.max(1, fields.length) !== others.length) return false;
+  const first = (fields[0] ?? '').replace(/^\ufeff/, ''); // each file may have a byte order mark
+  return first === others[0] && fields.every((field, i) => i === 0 || field === others[i]);
 }
 
 /** Without the last column when each row ends with a delimiter. */

@@ -5,6 +5,7 @@
  * 2. A byte order mark at the beginning is dropped.
  * 3. Nothing is replaced. `utf-8` passes all bytes on as they are; in another encoding, invalid ones are a fault.
  */
+import { isUtf8 } from 'node:buffer';
 import { fault, present } from '../core/index.ts';
 import { encodingNamed } from '../job/index.ts';
 
@@ -69,7 +70,9 @@ export function encodingOf(sample: Uint8Array, isAll = false): string | null {
 
 export function isUtf8Text(sample: Uint8Array, isAll: boolean): boolean {
   try {
-    new TextDecoder('utf-8', { fatal: true }).decode(sample, { stream: !isAll });
+    // Only the slower decoder accepts a last character that is cut off.
+    if (!isUtf8(sample))
+      new TextDecoder('utf-8', { fatal: true }).decode(sample, { stream: !isAll });
   } catch {
     return false; // it has invalid bytes
   }

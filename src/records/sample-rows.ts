@@ -3,6 +3,8 @@ import { BEFORE_QUOTES } from '../tuples/index.ts';
 
 /** Rows that are looked at: enough to tell, few enough to be read in milliseconds. */
 const ROWS_MAX = 2000;
+const LF = 10;
+const CR = 13;
 
 export interface SampleRow {
   readonly fields: readonly string[];
@@ -58,9 +60,11 @@ interface Field {
 }
 
 function plainField(text: string, at: number, delimiter: string): Field {
+  const stop = delimiter.charCodeAt(0);
   let end = at;
-  while (end < text.length && text[end] !== delimiter && text[end] !== '\n' && text[end] !== '\r') {
-    end += 1;
+  for (; end < text.length; end++) {
+    const code = text.charCodeAt(end);
+    if (code === stop || code === LF || code === CR) break;
   }
   return { text: text.slice(at, end), end, breaks: 0 };
 }
