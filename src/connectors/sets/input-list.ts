@@ -43,11 +43,12 @@ import {
 } from './list-files.ts';
 import { firstLogs, type LogLine } from './log-list.ts';
 import { namesNow } from './log-names.ts';
-import { SMALL_BYTES } from './read-ahead.ts';
 import type { Content, SeenFile, SeenFiles } from './seen-files.ts';
 
 /** How many files are examined at the same time. */
 const FILES_AT_ONCE = 32;
+/** Up to this size, one read of the whole file costs less than the reads of its parts. */
+const SMALL_BYTES = 64 * 1024;
 /**
  * The budget for checksums of whole files, a second or less. Of later files, only the ends are
  * read.

@@ -10,7 +10,7 @@ import type { SetFile } from '../text/text-source.ts';
 
 const FILES_AHEAD = 16;
 /** A file of more is read where it is. */
-export const SMALL_BYTES = 64 * 1024;
+const SMALL_BYTES = 1024 * 1024;
 
 export class ReadAhead {
   readonly #spec: Pick<JobSpec, 'baseDir' | 'names'>;

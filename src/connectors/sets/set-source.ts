@@ -260,7 +260,7 @@ async function openListed(
   read: () => Promise<SourceInput | null>,
 ): Promise<TextSource> {
   try {
-    return await TextSource.open(options, { ...file, content: await read() });
+    return await TextSource.open(options, { ...file, content: await read(), isAlone: true });
   } catch (error) {
     const found = await moved(options, file, error);
     const from = options.from === null ? null : { ...options.from, identity: found.identity };

@@ -50,7 +50,7 @@ import { TotalsCheck } from './totals-check.ts';
 /** How often a source that may grow is looked at. */
 const GROWTH_MS = 50;
 
-/** Read at a time of a file that is in memory. */
+/** Read at a time of a tiny file, or of one of many that are open. */
 const SMALL_READ_BYTES = 64 * 1024;
 /** Read at a time for a stream, which gets as much in one batch; less of each where there are many sources. */
 const TEXT_READ_BYTES = 2 * 1024 * 1024;
@@ -93,6 +93,8 @@ export interface SetFile {
   readonly content?: SourceInput | null;
   /** Compares it with the other files of its source. */
   readonly checkKeys?: (open: OpenFile) => Promise<unknown>;
+  /** no other file of its set is open, so it may take as much memory as a single file */
+  readonly isAlone?: boolean;
 }
 
 interface Parts {
@@ -179,7 +181,7 @@ export class TextSource implements Source {
         file: file?.name ?? source.file,
         fileNumber: source.reload === undefined ? file?.number : undefined, // a table has no stored list
         readBytes:
-          content === null
+          content === null || (file?.isAlone && identity.size > SMALL_READ_BYTES)
             ? readBytesFor(format, options)
             : Math.min(SMALL_READ_BYTES, identity.size + 1),
         sourceIndex: index,
