@@ -9,8 +9,9 @@ from rainstorm.graph.description import describe
 from rainstorm.graph.graph import Graph
 from rainstorm.graph.nodes import Sink
 from rainstorm.hosts import answering, part_output, worker
-from rainstorm.runtime import aggregation, chunk, clock, context, exchange, results, session_timers, sessions
+from rainstorm.runtime import aggregation, chunk, clock, context, exchange, process, results, session_timers, sessions
 from rainstorm.state import disk, memory, spill, store
+from rainstorm.state import patches as value_patches
 from rainstorm.upgrade import escaped_lines
 from rainstorm.variables import watch
 
@@ -38,6 +39,8 @@ def small_limits(random):
         (session_timers, {'GROUP_SESSIONS': size}),
         (exchange, {'CACHED_KEYS': size}),
         (context, {'CACHED_RECORDS': random.choice((1, 3, 1000))}),
+        (process, {'STALE_TIMERS': size}),
+        (value_patches, {'COLUMN_RECORDS_MIN': size}),
         (clock, {'HELD_RECORDS': 3 * size}),
         (disk, {'BUCKETS': 4, 'BLOCK_ENTRIES': min(size, 5), 'FILE_BYTES': 300}),
         (memory, {'monotonic': lambda: 0}),
