@@ -11,15 +11,16 @@ export interface Settings {
   readonly warn?: ConnectorContext<object, unknown>['warn'];
   /** Replaces the real clock, and shows what a task would wait for. */
   readonly task?: Pick<ConnectorContext<object, unknown>, 'clock' | 'waitsFor'> | undefined;
+  readonly jobName?: string | undefined;
 }
 
 /** The context of one source or sink of a new job. Its connections end with the test. */
 export function contextFor<Spec>(t: ExecutionContext, settings: Settings, spec: Spec) {
-  const { url, options = {}, env = {} } = settings;
+  const { url, options = {}, env = {}, jobName = 'My Job' } = settings;
   const over = new AbortController();
   t.teardown(() => over.abort());
   const context: ConnectorContext<object, Spec> = {
-    ...{ url, options, spec, env, id: `${randomBytes(16).toString('hex')}_k0`, jobName: 'My Job' },
+    ...{ url, options, spec, env, id: `${randomBytes(16).toString('hex')}_k0`, jobName },
     ...{
       baseDir: '/',
       clock: systemClock,

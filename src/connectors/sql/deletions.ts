@@ -33,13 +33,6 @@ export interface DeletionRules {
   readonly written: WrittenColumns;
 }
 
-/** The columns of a new copy so far, among those that may be the user's. */
-interface CopiedColumns {
-  readonly written: Set<string>;
-  /** Those that a row has lacked while they counted as the user's. */
-  readonly leftAlone: Set<string>;
-}
-
 export class Deletions {
   /** Whether deletions by key wait for `finish`, because a child table is written later. */
   postpones = false;
@@ -51,8 +44,8 @@ export class Deletions {
   readonly #copies: NewCopies;
   readonly #written: WrittenColumns;
   #hasPending = false;
-  /** Null unless the table has kept its rows for a new copy. */
-  #copied: CopiedColumns | null = null;
+  /** The columns that a row has lacked while they counted as the user's. Null unless the table has kept its rows for a new copy. */
+  #leftAlone: Set<string> | null = null;
 
   constructor(table: SqlTable, { keys, isExact, copies, written }: DeletionRules) {
     this.#written = written;
@@ -69,20 +62,21 @@ export class Deletions {
 
   /** As in `Writing`. */
   get isCopy(): boolean {
-    return this.#copied !== null;
+    return this.#leftAlone !== null;
   }
 
   /** @param alter gives the table the columns of the new copy; the table may still have rows */
   async truncate({ hasOneRow = false, alter = async () => {} } = {}): Promise<void> {
     const table = this.#table;
     const isKeyed = this.#keys.length > 0;
+    this.#written.beginCopy();
     const mayKeep = isKeyed && (await this.#mayKeepRows());
     if (mayKeep) this.#copies.keepsRows = 'does';
     if (mayKeep || (isKeyed && (await this.#isReferenced()))) {
       await alter();
       await table.pending.addAll();
       this.#hasPending = true;
-      this.#copied = { written: new Set(), leftAlone: new Set() };
+      this.#leftAlone = new Set();
       return;
     }
     await this.#yielding(async () => {
@@ -104,24 +98,23 @@ export class Deletions {
   /** Call it before `rows` are written. A row of a new copy must not inherit a field that it lacks from the old row. */
   async resetLacking(rows: readonly Row[]): Promise<void> {
     this.noteFields(rows);
-    if (this.#copied === null) return;
+    if (this.#leftAlone === null) return;
     for (const column of this.#table.optionalColumns) {
       const lacking = rows.filter((row) => !column.isIn(row));
       if (lacking.length === 0) continue;
       if (this.#mayBeOfUser(column) && !this.#written.has(column.name))
-        this.#copied.leftAlone.add(column.name);
+        this.#leftAlone.add(column.name);
       else await this.#table.pending.reset(lacking, column.name);
     }
   }
 
   /** Notes the columns that these rows write. */
   noteFields(rows: readonly Row[]): void {
-    if (this.#keys.length === 0 || !this.#table.exists) return;
-    const known = this.#copied?.written ?? this.#written;
-    for (const column of this.#table.optionalColumns) {
-      if (known.has(column.name) || !this.#mayBeOfUser(column) || !rows.some(column.isIn)) continue;
-      known.add(column.name);
-      this.#written.add(column.name);
+    const table = this.#table;
+    if (!table.exists) return;
+    for (const { name, hasDefault, isIn } of table.optionalColumns) {
+      const isNew = (hasDefault || !table.isOwn) && !this.#written.isNoted(name);
+      if (isNew && rows.some(isIn)) this.#written.add(name);
     }
   }
 
@@ -156,17 +149,12 @@ export class Deletions {
 
   /** Call it before the commit, for children before their parents. @throws RowRejected, or BeginAgain */
   async finish(): Promise<void> {
-    if (this.#copied?.leftAlone.values().some((name) => this.#written.has(name))) {
+    if (this.#leftAlone?.values().some((name) => this.#written.has(name))) {
       await this.#table.query('ROLLBACK');
       throw new BeginAgain();
     }
     if (this.#hasPending) await this.#yielding(() => this.#table.pending.apply());
     await this.#written.store();
-  }
-
-  /** Call it after the commit. */
-  async committed(): Promise<void> {
-    if (this.#copied !== null) await this.#written.replace(this.#copied.written);
   }
 
   /** Any other column is the job's, whether or not a row has had it. A load replaces whole rows. */

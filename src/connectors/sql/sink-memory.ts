@@ -8,8 +8,6 @@ interface Facts {
   readonly hasTable?: boolean;
   /** The job has a row in PostgreSQL's table of crash markers. */
   readonly hasCrashMarker?: boolean;
-  /** As in `written-columns.ts`. */
-  readonly columns?: readonly string[];
 }
 
 export class SinkMemory {

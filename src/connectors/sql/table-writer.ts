@@ -78,7 +78,7 @@ export class TableWriter {
     this.delivered = delivered;
     this.rejectsNothing = apply === true || isMaintained === true;
     this.keys = keyColumns(context);
-    this.#written = new WrittenColumns(memory);
+    this.#written = new WrittenColumns(context, table);
     this.deletions = this.#newDeletions({ keepsRows: 'never' });
     this.#epoch = epoch;
     this.#memory = memory;
@@ -170,6 +170,7 @@ export class TableWriter {
       throw withViewMoved(failed(context, problem), context, from);
     }
     await table.inspect?.();
+    await this.#written.begin({ isFirst: from === 0 });
     const { apply, mirrored } = context.spec;
     if (!table.exists && mirrored !== undefined)
       await table.create(mirrored, { isLarge: parts !== undefined });
@@ -224,7 +225,7 @@ export class TableWriter {
   async committed(): Promise<void> {
     if (this.table.exists && !this.#memory.facts?.hasTable)
       await this.#memory.add({ hasTable: true });
-    await this.deletions.committed();
+    this.#written.committed();
   }
 
   #newDeletions(copies: NewCopies): Deletions {

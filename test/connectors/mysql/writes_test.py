@@ -1,11 +1,13 @@
 """The sink changes only the rows that differ, whatever the table's constraints, and leaves other tables alone."""
 
+import uuid
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from random import Random
 
 from mysql_case import IS_MARIADB, Case, only_if, run
 
+from connectors.mysql.sink import MySqlSink
 from rainstorm.connectors import Batch, ConnectorError, RejectedRows
 
 NOTES = 'CREATE TABLE notes (id INT PRIMARY KEY, t INT, FOREIGN KEY (t) REFERENCES t (id) ON DELETE {})'
@@ -113,8 +115,35 @@ class NewCopies(WritesCase):
         self.sql('UPDATE t SET a = 6')
         self.write(sink, [{'id': 1}], truncates=True)
         self.assertEqual(self.selected(), [(1, 6, 5)])
-        sink.release()
-        self.assertEqual(self.selected('rainstorm_progress'), [])
+
+    def job(self, name):
+        """The sink of a new job."""
+        sink = self.endpoint(MySqlSink, id=uuid.uuid4().hex, job_name=name, epoch=1, key=['id'])
+        sink.number = sink.open()
+        return sink
+
+    def test_a_new_job_resets_what_its_predecessors_wrote_and_nothing_else(self):
+        self.sql('CREATE TABLE t (id INT PRIMARY KEY, a INT, b INT, other INT, own INT)')
+        for name, field, is_maintained in (('old', 'a', True), ('new', 'b', False), ('rival', 'other', False)):
+            sink = self.job(name)
+            self.write(sink, [{'id': 1, field: 1}], is_maintained=is_maintained)
+            sink.release()
+        self.sql('UPDATE t SET own = 5')
+        self.write(self.job('new'), [{'id': 1}], truncates=True)
+        self.assertEqual(self.selected(), [(1, None, None, 1, 5)])
+        self.sql('UPDATE t SET a = 6, b = 6')
+        self.write(self.job('new'), [{'id': 1}], truncates=True)
+        self.assertEqual(self.selected(), [(1, 6, 6, 1, 5)])
+
+    def test_a_job_that_finds_the_table_empty_inherits_no_column(self):
+        self.sql('CREATE TABLE t (id INT PRIMARY KEY, a INT)')
+        self.write(self.job('old'), [{'id': 1, 'a': 1}])
+        self.sql('DELETE FROM t')
+        sink = self.job('old')
+        self.write(sink, [{'id': 1}])
+        self.sql('UPDATE t SET a = 6')
+        self.write(sink, [{'id': 1}], truncates=True)
+        self.assertEqual(self.selected(), [(1, 6)])
 
     def test_a_load_that_replaces_the_rows_leaves_no_old_value(self):
         self.sql('CREATE TABLE t (n SERIAL, id INT PRIMARY KEY, discount INT)', 'INSERT INTO t VALUES (7, 1, 5)')

@@ -19,8 +19,8 @@ test.after.always(() => server.remove());
 
 function database(t: ExecutionContext): Database {
   return {
-    submit: (table, spec) =>
-      submitSink(t, postgresConnector, { url: server.url(table), env }, spec),
+    submit: (table, spec, jobName) =>
+      submitSink(t, postgresConnector, { url: server.url(table), env, jobName }, spec),
     sql: (text) => server.sql(text),
   };
 }

@@ -109,6 +109,41 @@ export function newCopyCases(dialect: Dialect): Record<string, Case> {
       t.deepEqual(await db.sql('SELECT * FROM lost'), ['1|mine now|mine']);
     },
 
+    async 'a new job resets what its predecessors have written, and nothing else'(t, db) {
+      await db.sql(
+        'CREATE TABLE heir (id integer PRIMARY KEY, a text, b text, other text, own text)',
+      );
+      const upserts = { keep: 'last', keyBy: ['id'] } as const;
+      for (const [jobName, spec, field] of [
+        ['old', MIRROR, 'a'],
+        ['new', upserts, 'b'],
+        ['rival', upserts, 'other'],
+      ] as const) {
+        const writer = await (await db.submit('heir', spec, jobName))();
+        await writer.apply(put({ id: 1, [field]: jobName }));
+      }
+      await db.sql("UPDATE heir SET own = 'mine'");
+      const restart = async () => {
+        const writer = await (await db.submit('heir', MIRROR, 'new'))();
+        await writer.apply(TRUNCATION, put({ id: 1 }));
+        return db.sql('SELECT * FROM heir');
+      };
+      t.deepEqual(await restart(), ['1|NULL|NULL|rival|mine']);
+      await db.sql("UPDATE heir SET a = 'mine', b = 'mine'");
+      t.deepEqual(await restart(), ['1|mine|mine|rival|mine']);
+    },
+
+    async 'a job that finds the table empty inherits no column'(t, db) {
+      await db.sql('CREATE TABLE renewed (id integer PRIMARY KEY, a text)');
+      await (await (await db.submit('renewed', MIRROR))()).apply(put({ id: 1, a: 'old' }));
+      await db.sql('DELETE FROM renewed');
+      const writer = await (await db.submit('renewed', MIRROR))();
+      await writer.apply(put({ id: 1 }));
+      await db.sql("UPDATE renewed SET a = 'mine'");
+      await writer.apply(TRUNCATION, put({ id: 1 }));
+      t.deepEqual(await db.sql('SELECT * FROM renewed'), ['1|mine']);
+    },
+
     async 'a load that replaces the rows of a parent table leaves no old value'(t, db) {
       await db.sql(`CREATE TABLE reloaded (id integer PRIMARY KEY, discount integer);
         CREATE TABLE reloaded_notes (id integer REFERENCES reloaded ON DELETE CASCADE);

@@ -85,7 +85,7 @@ function writerFor(destination: Destination): Writer {
 }
 
 export interface Database {
-  submit(table: string, spec?: Partial<SinkSpec>): ReturnType<typeof submitSink>;
+  submit(table: string, spec?: Partial<SinkSpec>, jobName?: string): ReturnType<typeof submitSink>;
   /** Through an independent client: rows with `|` between the columns, and `NULL` for null. */
   sql(text: string): Promise<string[]>;
 }

@@ -16,8 +16,8 @@ function database(t: ExecutionContext): Database & { path: string } {
   const path = join(tmpDir(t), 'out.db');
   return {
     path,
-    submit: (table, spec) =>
-      submitSink(t, sqliteConnector, { url: `sqlite:${path}/${table}` }, spec),
+    submit: (table, spec, jobName) =>
+      submitSink(t, sqliteConnector, { url: `sqlite:${path}/${table}`, jobName }, spec),
     sql: (text) => sqlite(path, text),
   };
 }

@@ -1,8 +1,8 @@
 """The table `rainstorm_progress`.
 
 A writer's row has its newest epoch, and the number of its last batch. The row `owner of TABLE`, which all writers of
-that table share, has the text for `Batch.claim` in the column `job`. The row `columns of WRITER` lists there the
-columns that a writer has written since its last new copy began, if they could be taken for the user's.
+that table share, has the text for `Batch.claim` in the column `job`. A row `columns of ...` has a list for
+`written_columns.py` there, which outlives the job.
 """
 
 from __future__ import annotations
@@ -28,9 +28,7 @@ class Progress:
         self._context = context
         self._table = f'{quote(session.address.database)}.{TABLE}'
         self._own_row = f'WHERE writer = {literal(context.id)}'
-        self._columns_key = literal(f'columns of {context.id}')
-        name = literal(f'owner of {session.address.table}')
-        self._owner_key = f'IF(@@lower_case_table_names, LOWER({name}), {name})'
+        self._owner_key = self._key_of_table('owner')
 
     def open(self) -> int:
         """Fence earlier attempts, and return the number of the last batch."""
@@ -85,13 +83,13 @@ class Progress:
     def set_owner(self, text: str) -> None:
         self._session.run(f'UPDATE {self._table} SET job = {literal(text)} WHERE writer = {self._owner_key}')
 
-    def columns(self) -> set[str]:
-        found = self._session.run(f'SELECT job FROM {self._table} WHERE writer = {self._columns_key}')
+    def columns(self, is_of_holders: bool) -> set[str]:
+        found = self._session.run(f'SELECT job FROM {self._table} WHERE writer = {self._columns_key(is_of_holders)}')
         return set(json.loads(found[0][0])) if found else set()
 
-    def set_columns(self, names: Collection[str]) -> None:
+    def set_columns(self, is_of_holders: bool, names: Collection[str]) -> None:
         text = literal(json.dumps(sorted(names), ensure_ascii=False))
-        row = f'{self._columns_key}, {text}, 0, 0, FALSE'
+        row = f'{self._columns_key(is_of_holders)}, {text}, 0, 0, FALSE'
         self._session.run(f'INSERT INTO {self._table} VALUES ({row}) ON DUPLICATE KEY UPDATE job = {text}')
 
     def has_table(self) -> bool:
@@ -104,5 +102,14 @@ class Progress:
 
     def remove(self) -> None:
         if self.exists():
-            self._session.run(f'DELETE FROM {self._table} {self._own_row} OR writer = {self._columns_key}')
+            self._session.run(f'DELETE FROM {self._table} {self._own_row}')
             self._session.run(f"DELETE FROM {self._table} WHERE writer = {self._owner_key} AND job = ''")
+
+    def _key_of_table(self, fact: str) -> str:
+        name = literal(f'{fact} of {self._session.address.table}')
+        return f'IF(@@lower_case_table_names, LOWER({name}), {name})'
+
+    def _columns_key(self, is_of_holders: bool) -> str:
+        """The names of the table and the job may be too long for a key."""
+        key, job = self._key_of_table('columns'), literal(f' by {self._context.job_name}')
+        return key if is_of_holders else f"CONCAT('columns by ', SHA2(CONCAT({key}, {job}), 256))"

@@ -66,8 +66,7 @@ class Writer:
         where = f'event_object_schema = {literal(address.database)} AND event_object_table = {literal(address.table)}'
         for (trigger,) in session.run(f'SELECT trigger_name FROM information_schema.triggers WHERE {where}'):
             self._context.warn(f'the trigger {trigger} may change the rows that the job writes to {self._name}')
-        has_rows = bool(session.run(f'SELECT 1 FROM {self._name} LIMIT 1'))
-        return SinkInfo(has_rows=has_rows, owner=progress.owner() if has_progress else None)
+        return SinkInfo(has_rows=self._has_rows(session), owner=progress.owner() if has_progress else None)
 
     def prepare(self, session: Session, batch: Batch) -> None:
         """Create or alter the table, which a transaction cannot do."""
@@ -113,7 +112,8 @@ class Writer:
         if self._changes is None:
             self._changes = TableChanges(session, self.target, tables)
             self._finishing = self._changes.finish()
-        self._changes.apply(batch, self._written.store(Progress(session, self._context), self.target, batch))
+        progress = Progress(session, self._context)
+        self._changes.apply(batch, self._written.store(progress, self.target, batch, lambda: self._has_rows(session)))
 
     def finish(self) -> bool:
         """Take the next step towards the commit, and return whether there are more. Raises RejectedRows."""
@@ -121,6 +121,9 @@ class Writer:
         if not has_more:
             self._changes = None
         return has_more
+
+    def _has_rows(self, session: Session) -> bool:
+        return bool(session.run(f'SELECT 1 FROM {self._name} LIMIT 1'))
 
     def _refresh(self, session: Session) -> Table | None:
         """Reading the catalog costs more than a small batch, so this does it only after the table has changed."""

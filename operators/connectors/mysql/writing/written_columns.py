@@ -2,9 +2,14 @@
 
 A new copy must reset a column of the job in each row that lacks its field, even if only a later part of the copy has
 that field, or none. So `prepare` collects the fields of all parts, and the progress table has those of earlier batches.
+
+It has one list for the *holders*, the jobs that maintain or replace all rows and so succeed each other. Any other job has
+a list under its name. Only a new copy by a job of that name resets those columns, since the job may still be writing them.
 """
 
 from __future__ import annotations
+
+from collections.abc import Callable
 
 from rainstorm.connectors import Batch
 
@@ -19,8 +24,8 @@ class WrittenColumns:
 
     def __init__(self) -> None:
         self._number = 0
-        # What the progress table has, if that is known.
-        self._stored: set[str] | None = None
+        # The lists in the progress table, if they are known, by whether each is that of the holders.
+        self._stored: dict[bool, set[str]] | None = None
         # The fields after the last truncation of the batch `_number`, if it has one.
         self._copied: set[str] | None = None
 
@@ -32,32 +37,42 @@ class WrittenColumns:
         if batch.truncates:
             self._copied = set()
         if self._copied is not None and target is not None:
-            self._copied |= _among_fields(_doubtful(target, batch), batch)
+            self._copied |= _among_fields(_tracked(target), batch)
 
-    def store(self, progress: Progress, target: Target, batch: Batch) -> set[Column]:
+    def store(self, progress: Progress, target: Target, batch: Batch, has_rows: Callable[[], bool]) -> set[Column]:
         """Call it in the transaction, for each part. Returns the job's columns, which a truncation must reset."""
-        doubtful = _doubtful(target, batch)
-        if not doubtful:
+        tracked = _tracked(target)
+        if not tracked:
             return set(target.table.columns)
-        before = progress.columns() if self._stored is None else self._stored
-        after = set(self._copied or ()) if batch.truncates else before | _among_fields(doubtful - before, batch)
-        if after != before:
-            progress.set_columns(after)
+        is_holder = batch.is_maintained or self._copied is not None
+        before = self._stored or {of_holders: progress.columns(of_holders) for of_holders in (True, False)}
+        is_inherited = is_holder and batch.number == 1 and self._stored is None and any(before.values())
+        # The user may have created the table again, and given its columns another purpose.
+        if batch.truncates or (is_inherited and not has_rows()):
+            after = {True: set(self._copied or _among_fields(tracked, batch)), False: set[str]()}
+        else:
+            after = {**before, is_holder: before[is_holder] | _among_fields(tracked - before[is_holder], batch)}
+        for of_holders, names in after.items():
+            if names != before[of_holders]:
+                progress.set_columns(of_holders, names)
         self._stored = after
-        of_user = doubtful - before - after
-        return {column for name, column in target.columns.items() if name not in of_user}
+        unwritten = tracked.difference(*before.values(), *after.values())
+        # A load replaces whole rows.
+        return {
+            column
+            for name, column in target.columns.items()
+            if name not in unwritten or not (batch.is_maintained or target.details[column.name].has_default)
+        }
 
 
-def _doubtful(target: Target, batch: Batch) -> set[str]:
-    """The columns that are the user's unless the job writes them. A load replaces whole rows."""
-    if not (target.key or batch.is_maintained):
-        return set()
-    replaces_rows = is_own(target.table) or not batch.is_maintained
+def _tracked(target: Target) -> set[str]:
+    """The columns that may be the user's unless a job writes them."""
+    is_of_user = not is_own(target.table)
     names = set()
     for name, column in target.columns.items():
         details = target.details[column.name]
         is_never_reset = column in target.key.values() or column.is_generated or details.is_auto_increment
-        if not is_never_reset and (details.has_default or not replaces_rows):
+        if not is_never_reset and (details.has_default or is_of_user):
             names.add(name)
     return names
 
