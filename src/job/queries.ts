@@ -130,6 +130,8 @@ export const compiledQuery = z.strictObject({
   hasChangesFromSteps: z.literal(true).optional(),
   /** The database tables whose rows it reads through concurrent Python filters, and with `*`. */
   copiedSources: texts.optional(),
+  /** The followed database tables of which its results would show a new column, as with `SELECT *`. */
+  showsNewColumns: texts.optional(),
   /** It has `functions=`, or calls a function of a file that it loads. */
   callsFunctions: z.literal(true).optional(),
   /** By the name of each source whose rows only this query reads, the columns that it needs. */

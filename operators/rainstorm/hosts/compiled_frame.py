@@ -19,6 +19,7 @@ from ..sql.api import (
     is_number,
     is_row_by_row,
     outline_of,
+    shows_new_columns,
 )
 from .clock_checks import has_moving_clock
 from .folders import file_columns
@@ -87,6 +88,7 @@ def _described(graph: Graph, node: Query, stored: Binding, digest: str, head: He
         'changesOf': _steps_with_changes(graph, node, binding),
         'hasChangesFromSteps': _has_changes_from_steps(graph, node, binding, head),
         'copiedSources': _copied_sources(graph, node),
+        'showsNewColumns': _shown_whole(graph, node, binding),
         'callsFunctions': bool(node.python_functions),
         'tableClocks': _table_clocks(graph, node, binding),
         'viewPaths': node.expansion and [view['path'] for view in node.expansion.views.values()],
@@ -247,6 +249,17 @@ def _copied_sources(graph: Graph, node: Query) -> list[str]:
         if step is not table.origin and isinstance(step, Source) and traits_of(step.path).changes == 'events':
             copied.append(graph.names[step])
     return copied if copied and '*' in outline_of(node.text).column_names else []
+
+
+def _shown_whole(graph: Graph, node: Query, binding: Binding) -> list[str]:
+    """The followed database tables whose rows it holds, and of which it would show a new column."""
+    shown = {spec.name for spec in binding.plan.inputs if shows_new_columns(spec)} if binding.plan else set()
+    names = set()
+    for table, schema in zip(node.tables, binding.schemas):
+        is_of_database = isinstance(table.origin, Source) and traits_of(table.origin.path).changes == 'events'
+        if is_of_database and schema.followed and not table.takes_inserts and table.name in shown:
+            names.add(graph.names[table.origin])
+    return sorted(names)
 
 
 def _table_clocks(graph: Graph, node: Query, binding: Binding) -> list[str]:

@@ -80,7 +80,7 @@ from .read.json_lines import parse_line
 from .read.key_search import may_have_new_spelling
 from .read.marked_values import read_marks
 from .read.members import column_of_path
-from .read.new_fields import unlisted_field
+from .read.new_fields import shows_new_columns, unlisted_field
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
 from .read.results import Lines, ResultForm
 from .read.type_names import parse_sql_type, sql_type
@@ -384,6 +384,7 @@ __all__ = [
     'Seed',
     'replays_for_gained',
     'rounds_given',
+    'shows_new_columns',
     'sql_type',
     'stored_types',
     'text_uses',

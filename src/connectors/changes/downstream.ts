@@ -60,6 +60,8 @@ export interface Downstream {
    * wider ones.
    */
   readonly heldColumns: readonly FieldTypes[];
+  /** A query would show a column that the table gains, as with `SELECT *`, so that migration matters too. */
+  readonly showsNewColumns: boolean;
   /** A query reads the rows with `*` after concurrent filters, so it takes whatever columns they have. */
   readonly isCopiedByQuery: boolean;
   /** The key by which each query finds an old row. It is empty if the query needs the whole row. */
@@ -140,6 +142,7 @@ function useByQueries(spec: JobSpec, source: number) {
     isQueried: stagesReading(spec, source).some((stage) => queriesOf(spec, stage).length > 0),
     queriedColumns,
     readColumns: isQueryTable && queriedNames.length > 0 ? queriedNames : null,
+    showsNewColumns: inputs.some(({ query, name }) => query.showsNewColumns?.includes(name)),
     heldColumns: readers.map(heldTypes),
     isCopiedByQuery: inputs.some(({ query, name }) => query.copiedSources?.includes(name)),
     queriedKeys: keys.filter((key) => key !== undefined),

@@ -94,7 +94,7 @@ async function pluginTable(
     options: await withSecrets(described, context),
     stored: checked.stored,
     isMirrored: mirrors === 'all' && !isQueried && statefulStep === null,
-    readColumns: downstream.readColumns,
+    readColumns: downstream.showsNewColumns ? null : downstream.readColumns,
     lookup,
     rules: {
       skipped,

@@ -129,6 +129,13 @@ class Jobs(JobCase):
         self.sql('ALTER TABLE t MODIFY n DECIMAL(12,2)', "INSERT INTO t VALUES (3, 25000, '')")
         self.wait_for_rows('total', [(25015,)])
 
+    def test_a_query_with_a_star_gets_a_column_that_is_added_with_a_default(self):
+        self.sql('CREATE TABLE t (id INT PRIMARY KEY)', 'INSERT INTO t VALUES (1), (2)')
+        self.start('sql', f"FROM '{self.url}/t' WHERE id > 1", '--follow', '-o', f'{self.url}/kept')
+        self.wait_for_rows('kept', [(2,)])
+        self.sql('ALTER TABLE t ADD lives INT DEFAULT 9')
+        self.wait_for_rows('kept', [(2, 9)])
+
     def test_a_lookup_shows_each_row_the_other_table_as_of_its_commit(self):
         for name in ('orders', 'prices'):
             self.sql(f'CREATE TABLE {name} (id INT PRIMARY KEY, n INT)', f'INSERT INTO {name} VALUES (0, 0)')

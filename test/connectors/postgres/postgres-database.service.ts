@@ -124,7 +124,8 @@ testUnless(postgresMissing, 'a query with * is rebuilt for each new column', asy
   for (const [statements, expected] of [
     ['SELECT 1', '2'],
     ["ALTER TABLE cats ADD name text; INSERT INTO cats VALUES (3, 'Tom')", '2|NULL 3|Tom'],
-    ['ALTER TABLE cats ADD lives int DEFAULT 9; UPDATE cats SET id = id', '2|NULL|9 3|Tom|9'],
+    ['ALTER TABLE cats ADD lives int DEFAULT 9', '2|NULL|9 3|Tom|9'],
+    ['ALTER TABLE cats ADD age int DEFAULT floor(random())', '2|NULL|9|0 3|Tom|9|0'],
   ]) {
     await server.sql(statements);
     await Promise.race([until(() => hasRows(expected), { what: expected }), ended]);

@@ -32,6 +32,11 @@ def known_fields(table: Table, visible: Collection[str]) -> dict[str, str]:
     return known if NEW_COLUMN in visible else {**known, _ANY_OTHER: 'json'}
 
 
+def shows_new_columns(spec: Input) -> bool:
+    """Whether the results would change if the table gained a column."""
+    return bool(spec.known_fields) and _ANY_OTHER not in spec.known_fields and not spec.is_closed
+
+
 def growing_places(table: Table) -> list[str]:
     """`NEW_COLUMN`, and the columns whose objects may gain members. A declared type may omit some on purpose."""
     undeclared = (*table.inferred, *table.registered)

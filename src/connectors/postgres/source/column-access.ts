@@ -29,6 +29,11 @@ export function neededColumns(job: Job, source: number): readonly string[] | und
   return needed.length > 0 ? needed : undefined;
 }
 
+/** Whether the table has gained this column since submission, and a query would show it. */
+export function isShownAsNew({ showsNewColumns, spec }: CheckedSource, column: string): boolean {
+  return showsNewColumns === true && !Object.hasOwn(spec.types ?? {}, column);
+}
+
 /**
  * The columns that the user may not select. The generated columns of a followed table are never
  * read, so they are not listed.

@@ -82,7 +82,12 @@ function redefinedColumn(
     old === now || (read !== null && oldAsText === nowAsText);
   const name = firstChanged(before, fields, read, isSame);
   if (name === undefined) return null;
-  return name.includes('.pg.dropped.') ? 'a column' : `the column ${name}`;
+  return isDropped(name) ? 'a column' : `the column ${name}`;
+}
+
+/** The catalog keeps a dropped column under a placeholder name. */
+export function isDropped(name: string): boolean {
+  return name.includes('.pg.dropped.');
 }
 
 /** Whether ALTER TABLE is known to have left these columns alone since `before`. */

@@ -13,6 +13,7 @@ import { quoteTable } from '../client/address.ts';
 import { describeTable } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import type { Inbox } from '../client/inbox.ts';
+import { isShownAsNew } from './column-access.ts';
 import { columnMeanings } from './column-meanings.ts';
 import { type CopyProgress, estimatedRows } from './copy-progress.ts';
 import {
@@ -63,7 +64,9 @@ export async function planCopy(
     checkQueriedColumns(context, types, omittedNames);
     checkQueriedMeanings(context, await columnMeanings(connection, table.oid));
   }
-  const needed = selected.filter(({ name }) => context.neededColumns?.includes(name) ?? true);
+  const needed = selected.filter(
+    ({ name }) => (context.neededColumns?.includes(name) ?? true) || isShownAsNew(context, name),
+  );
   const columns = await encodedColumns(needed, new ValueEncoders(context), connection);
   const hasUsualTypes = columns.every((column) => isEncodedByType(column, types[column.name]));
   if (!context.takesCopy || !hasUsualTypes || columns.length === 0) return { context, columns };

@@ -47,6 +47,8 @@ export type CheckedSource = CheckedContext<PostgresSourceOptions, SourceSpec, Fo
   readonly heldColumns?: readonly FieldTypes[];
   /** The columns that the snapshot must have; undefined for all. */
   readonly neededColumns?: readonly string[] | undefined;
+  /** A query would show a column that the table gains. */
+  readonly showsNewColumns?: boolean;
 };
 
 /** The rows of one table in the stored snapshot. */

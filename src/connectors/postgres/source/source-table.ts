@@ -65,13 +65,14 @@ export class SourceTable {
 
   constructor(context: CheckedSource, task: SourceOptions) {
     this.downstream = downstreamOf(task.plan, task.index);
-    const { mirrors, queriedColumns, heldColumns } = this.downstream;
+    const { mirrors, queriedColumns, heldColumns, showsNewColumns } = this.downstream;
     // An edited query may read a column that the stored snapshot has left out.
     if (!context.options.envelope) checkAccess(context, task.plan, task.index);
     this.read = this.downstream.readColumns;
     const columns = {
       queriedColumns,
       heldColumns,
+      showsNewColumns,
       neededColumns: neededColumns(task.plan, task.index),
       takesCopy: takesCopy(task.plan.spec, task.index, this.downstream),
     };

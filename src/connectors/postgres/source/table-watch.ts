@@ -20,8 +20,8 @@ import { asErrorOf, failed } from '../../external/errors.ts';
 import { quoteTable } from '../client/address.ts';
 import type { Connection } from '../client/connection.ts';
 import { AddedColumns } from './added-columns.ts';
-import { readAmong } from './column-access.ts';
-import { changedColumns } from './column-marks.ts';
+import { isShownAsNew, readAmong } from './column-access.ts';
+import { changedColumns, isDropped, type ReadColumns } from './column-marks.ts';
 import { ReleaseWatch } from './release-watch.ts';
 import { identityProblem, isLockedExclusively } from './replica-identity.ts';
 import { dropSlotAndPublication, START_OVER } from './replication-slot.ts';
@@ -200,12 +200,18 @@ class TableWatch {
     state: TableState,
     publication: PublicationState,
   ): UnreportedChange[] {
-    const { read } = this.#table;
+    const read = this.#readColumns(state);
     const changes = unreportedChanges(before, state, read);
     const columns = changedColumns(before.fields, state, read);
     if (columns !== null) changes.push({ ...columns, actions: ['update'] });
     const setAgain = optionsSetAgain(before.publication, publication);
     return setAgain === null ? changes : [...changes, setAgain];
+  }
+
+  /** Once the table has a new column that a query would show, any migration may give that column values. */
+  #readColumns({ fields }: TableState): ReadColumns {
+    const hasNew = fields.some(({ name }) => !isDropped(name) && isShownAsNew(this.#context, name));
+    return hasNew ? null : this.#table.read;
   }
 
   /**
