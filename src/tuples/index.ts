@@ -79,6 +79,7 @@ export {
 export {
   cutRows,
   decodeStoredRows,
+  encodeStoredFile,
   encodeStoredRows,
   FIRST_CHUNK_AT,
   isStoredRows,

@@ -2,7 +2,7 @@
  * The other form of a row block's data: a row group as its Parquet file stores it, which a query decodes itself.
  *
  *   stored-rows = header-length: u32 | header | file
- *   header      = JSON { skip, until, rows, types, constants }
+ *   header      = JSON { skip, until, rows, types, constants, standsForLines? }
  *
  * `file` is a Parquet file with one row group, and only the columns that the query reads. The block has the rows from
  * `skip` up to `until`, so cutting it changes only the header. The header of `columns.ts` is an array instead.
@@ -19,6 +19,8 @@ export interface StoredRowsHeader {
   readonly types: readonly (readonly [string, string])[];
   /** The fields that the file lacks, each with the JSON of its value in all rows. */
   readonly constants: readonly (readonly [string, string])[];
+  /** The rows are from a plug-in, and a value that is read as text has the spelling of its lines. */
+  readonly standsForLines?: true;
 }
 
 const LENGTH_BYTES = 4;
@@ -44,6 +46,17 @@ export function encodeStoredRows({
   readonly footer: Uint8Array;
 }): Uint8Array[] {
   return withHeader(header, [MAGIC, ...chunks.map(({ bytes }) => bytes), footer, MAGIC]);
+}
+
+/** The same for a plug-in's file of one row group. */
+export function encodeStoredFile(
+  file: Uint8Array,
+  rows: number,
+  types: StoredRowsHeader['types'],
+): Uint8Array[] {
+  return withHeader({ skip: 0, until: rows, rows, types, constants: [], standsForLines: true }, [
+    file,
+  ]);
 }
 
 function withHeader(header: StoredRowsHeader, file: readonly Uint8Array[]): Uint8Array[] {

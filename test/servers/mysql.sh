@@ -26,7 +26,7 @@ flavor=${MYSQL_FLAVOR:-mysql}
 
 has_mysql() { [[ -x $mysql_home/bin/mysqld ]]; }
 has_mariadb() { [[ -x $mariadb_home/client/mysql ]]; }
-has_client() { [[ -f $client_home/complete-2 ]]; }
+has_client() { [[ -f $client_home/complete-3 ]]; }
 
 install_mysql() {
   command -v micromamba >/dev/null || fail "install micromamba first, to download MySQL $mysql_version"
@@ -53,8 +53,8 @@ install_mariadb() (
 
 install_client() {
   python3 -m venv --clear "$client_home"
-  "$client_home/bin/pip" install -q 'PyMySQL[rsa]==1.2.4'
-  touch "$client_home/complete-2"
+  "$client_home/bin/pip" install -q 'PyMySQL[rsa]==1.2.4' pyarrow==27.0.0
+  touch "$client_home/complete-3"
 }
 
 # The unpacked client of MariaDB lacks the plug-in with which MySQL checks passwords.

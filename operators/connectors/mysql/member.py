@@ -16,7 +16,7 @@ from .catalog import Table, describe
 from .errors import classify
 from .requirements import check_table
 from .session import Session, literal
-from .table_lines import select_lines
+from .table_copy import Columns
 from .table_rows import select_rows
 from .values import InvalidDates, Row
 
@@ -98,13 +98,9 @@ class Member:
             self.session.run(f'SELECT 1 FROM {self.session.address.name} LIMIT 0')
         self.check()
 
-    def rows(self) -> Iterator[list[Row]]:
+    def rows(self, left_out: Collection[tuple[Any, ...]], takes_columns: bool) -> Iterator[list[Row] | Columns]:
         with self.naming_errors():
-            yield from select_rows(self.session, self.table, self.invalid_dates)
-
-    def lines(self, left_out: Collection[tuple[Any, ...]]) -> Iterator[list[bytes]]:
-        with self.naming_errors():
-            yield from select_lines(self.session, self.table, self.invalid_dates, left_out)
+            yield from select_rows(self.session, self.table, self.invalid_dates, left_out, takes_columns)
 
     def estimate(self) -> tuple[int, int]:
         """Its rows and bytes, by the server's statistics."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import socket
 import ssl
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy
 from typing import Any
@@ -16,13 +16,13 @@ from pymysql.converters import encoders, escape_string
 from rainstorm.connectors import ConfigError, ConnectorError, Context
 
 from .address import Address
+from .text_rows import TextRows, text_rows
 
 # Longer than the servers' waits for a lock, so that only a server that has stopped answering reaches it.
 ANSWER_SECONDS = 120
 LOCK_SECONDS = 30
 YEAR_SECONDS = 365 * 24 * 3600
 UTC = '+00:00'
-PACKET_MAX = 0xFFFFFF
 # Results must not depend on the server's defaults.
 SETTINGS = (
     f"time_zone = '{UTC}', sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION,NO_AUTO_VALUE_ON_ZERO', "
@@ -77,21 +77,31 @@ class Session:
         return dict(found)
 
     def stream(self, query: str, rows: int) -> Iterator[list[tuple[Any, ...]]]:
+        with self._unbuffered(query) as cursor:
+            while chunk := cursor.fetchmany(rows):
+                yield chunk
+
+    def stream_texts(
+        self, query: str, rows: int, chunks: int, later_rows: int
+    ) -> Iterator[list[tuple[Any, ...]] | TextRows]:
+        """Like `stream`, but after so many `chunks`, it yields up to `later_rows` undecoded, which is much faster."""
+        with self._unbuffered(query) as cursor:
+            for _ in range(chunks):
+                if chunk := cursor.fetchmany(rows):
+                    yield chunk
+                if len(chunk) < rows:
+                    return
+        yield from text_rows(self._receive, pymysql.err.raise_mysql_exception, later_rows)
+
+    @contextmanager
+    def _unbuffered(self, query: str) -> Iterator[Any]:
         cursor = self._client.cursor(pymysql.cursors.SSCursor)
         cursor.execute(query)
         try:
-            while chunk := cursor.fetchmany(rows):
-                yield chunk
+            yield cursor
         finally:
             # The client would otherwise read all remaining rows when it discards the cursor.
             cursor._result.unbuffered_active = False
-
-    def stream_texts(self, query: str, rows: int) -> Iterator[list[bytes] | None]:
-        """For a single column, many times faster. It yields None for a null, and for a value of 16 MiB or more."""
-        cursor = self._client.cursor(pymysql.cursors.SSCursor)
-        cursor.execute(query)
-        cursor._result.unbuffered_active = False
-        return _texts(self._receive, rows)
 
     def _receive(self) -> bytes:
         try:
@@ -123,36 +133,6 @@ class Session:
     def close(self) -> None:
         if self._client.open:
             self._client.close()
-
-
-def _texts(receive: Callable[[], bytes], rows: int) -> Iterator[list[bytes] | None]:
-    """A packet has three bytes for its size and one for its number. In a row, the length of the value comes next."""
-    texts: list[bytes] = []
-    data, at, is_continued = b'', 0, False
-    while True:
-        pieces = [data[at:]]
-        missing = 4 + int.from_bytes(pieces[0][:3], 'little') - len(pieces[0])
-        while missing > 0 or len(pieces) == 1:
-            pieces.append(receive())
-            missing -= len(pieces[-1])
-        data, at = b''.join(pieces), 0
-        size = len(data)
-        while at + 4 < size and (end := at + 4 + (data[at] | data[at + 1] << 8 | data[at + 2] << 16)) <= size:
-            first = data[at + 4]
-            if is_continued or end - at - 4 == PACKET_MAX or first == 0xFB:
-                is_continued = end - at - 4 == PACKET_MAX
-                yield None
-            elif first < 0xFE:
-                texts.append(data[at + (5 if first < 0xFB else 7 if first == 0xFC else 8) : end])
-            elif first == 0xFF:
-                pymysql.err.raise_mysql_exception(data[at + 4 : end])
-            else:
-                yield from (texts[start : start + rows] for start in range(0, len(texts), rows))
-                return
-            at = end
-        while len(texts) >= rows:
-            yield texts[:rows]
-            del texts[:rows]
 
 
 class _Client(pymysql.Connection):  # type: ignore[misc]

@@ -25,7 +25,6 @@ from .member import Member
 from .requirements import check_server
 from .session import Session
 from .table_copy import TableCopy
-from .table_lines import NeedsRows, has_lines
 from .table_rows import CHUNK_ROWS
 from .values import Row
 
@@ -125,13 +124,4 @@ def _fill(copy: TableCopy, member: Member, versions: Versions, estimate: int) ->
     """Step 4."""
     changed = [row for row in versions.values() if row]
     last = [changed[start : start + CHUNK_ROWS] for start in range(0, len(changed), CHUNK_ROWS)]
-    if copy.takes_lines and has_lines(member.table, has_left_out=bool(versions)):
-        try:
-            yield from copy.fill(chain(member.lines(versions), last), estimate)
-            return
-        except NeedsRows:
-            copy.clear()
-    chunks, key = member.rows(), member.table.key
-    if versions:
-        chunks = ([row for row in rows if tuple(row[name] for name in key) not in versions] for rows in chunks)
-    yield from copy.fill(chain(chunks, last), estimate)
+    yield from copy.fill(chain(member.rows(versions, copy.takes_columns), last), estimate)

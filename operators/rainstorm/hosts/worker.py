@@ -40,6 +40,7 @@ from .letters import Letters, read_retry_line
 from .migration import Migration
 from .opening import open_part
 from .part_output import PartOutput
+from .plugin_groups import offer_group
 from .recycling import Recycler
 from .scheduled_runs import emit_totals, end_run
 from .source_readers import SourceReaders, numbering_in, origins_in
@@ -408,6 +409,10 @@ class Worker(Answering):
 
             head = {**head, 'layout': {}}
             data = json_lines(data, copy, bool(self.built.queries))
+        elif head.get('columnar'):
+            if (left := offer_group(self.runner, index, head, data)) is None:
+                return
+            head, data = left
         form, read = self._readers.of_batch(head, data)
         if 'initials' in head.get('range', ()):
             form = {**form, 'initials': bytes(head['range']['initials'])}

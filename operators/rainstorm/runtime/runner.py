@@ -196,6 +196,15 @@ class Runner:
                 return query.take_copy(query.node.inputs.index(source), data, count, layout)
         return any(sink.node is reader and sink.take_copy(data, count, layout) for sink in self.built.transactions)
 
+    def take_group(self, index: int, block: bytes, count: int) -> bool:
+        """Give a plug-in's row group to a query. False if it must become JSON Lines."""
+        source = self.context.inputs[index].source
+        if source is None or self.context.graph.sole_consumer(source) is None:
+            return False
+        self._prepare(index)
+        queries = (query for query in self.built.queries if source in query.node.inputs)
+        return any(query.take_group(query.node.inputs.index(source), block, count) for query in queries)
+
     def take_text(self, index: int, data: bytes, count: int, form: dict[str, Any], read: Callable[[], Piece]) -> bool:
         """Give `count` records of source text to a query, a sink or a step that takes a frame. False if none can."""
         source = self.context.inputs[index].source

@@ -13,7 +13,11 @@ const TEXT_BYTES = 1024 * 1024;
 
 /** A block whose values are the records, which any other block is already. */
 export async function decodedBlock(block: Block): Promise<Block> {
-  if (!(block instanceof RowBlock && isStoredRows(block.data))) return block;
+  return block instanceof RowBlock && isStoredRows(block.data) ? decodedRows(block) : block;
+}
+
+/** @param block one that has a row group */
+export async function decodedRows(block: RowBlock): Promise<TextBlock> {
   const { header, file } = decodeStoredRows(block.data);
   const read = async (into: Uint8Array, offset: number): Promise<number> => {
     const bytes = file.subarray(offset, offset + into.length);

@@ -313,6 +313,7 @@ export class PythonSource implements Source {
     const empty = {
       count: 0,
       bytes: 0,
+      groups: [],
       isSnapshot: false,
       columns: null,
       newFields: [],

@@ -1,17 +1,21 @@
 /** One of the tables that a source in Python reads. A source of messages counts as one table. */
 import * as z from 'zod';
+import { present } from '../../core/index.ts';
 import { type FieldTypes, parseType, recordTypes, type SourceSpec } from '../../job/index.ts';
 import { LINE_BYTES_MAX } from '../../tuples/index.ts';
 import { failed } from '../external/errors.ts';
 import { routeOrReject, routeText } from '../external/route-lines.ts';
 import { splitLines } from '../results/whole-lines.ts';
 import type { SourceOptions, SourceRecords } from '../source.ts';
+import { routeGroups, takesGroups } from './plugin-groups.ts';
 
-/** Describes the lines of one table in a step. `table` is an index into those of the frame `read`. */
+/** Describes the lines or row groups of one table in a step. `table` is an index into those of the frame `read`. */
 export const share = z.object({
   table: z.int(),
   count: z.int(),
   bytes: z.int(),
+  /** If there are any, its bytes are these Parquet files instead of lines. */
+  groups: z.array(z.object({ rows: z.int(), bytes: z.int() })),
   isSnapshot: z.boolean(),
   columns: z.record(z.string(), z.string()).nullable(),
   newFields: z.array(z.string()),
@@ -70,20 +74,33 @@ export class PythonTable implements TableState {
   get request(): object {
     const { url, isNew, wantsChanges } = this;
     const columns = this.columns ?? this.spec.types ?? null;
-    const { needsOrder = false, needsAllFields, request } = this.#options;
+    const { needsOrder = false, needsAllFields, request, task } = this.#options;
     const fields = needsAllFields ? this.fields : null;
-    return { url, isNew, wantsChanges, needsOrder, columns, fields, ...request };
+    return {
+      url,
+      isNew,
+      wantsChanges,
+      needsOrder,
+      columns,
+      fields,
+      takesGroups: takesGroups(task),
+      ...request,
+    };
   }
 
   /** The records of `text`, numbered from `first`. @throws CONNECTOR_FAILED */
   async recordsOf(
-    { count, columns, newFields, rejected }: Share,
+    { count, groups, columns, newFields, rejected }: Share,
     text: Buffer,
     first: number,
   ): Promise<SourceRecords> {
     if (columns !== null) this.#declare(checkedColumns(this.url, columns));
     this.isNew = false;
     this.fields.push(...newFields);
+    if (groups.length > 0) {
+      const types = present(this.columns ?? this.spec.types, 'row groups have declared types');
+      return routeGroups(this.#options.task, first, { files: text, groups, types });
+    }
     const types = this.columns && recordTypes({ ...this.spec, types: this.columns });
     const routing = { ...this.#options.task, types };
     const idOf = (index: number): string => `${this.url}@${first + index}`;

@@ -1,13 +1,16 @@
 """Whole jobs, which RAINSTORM_COMMAND runs."""
 
+import json
 import os
 import random
+import re
 import signal
 import subprocess
 import tempfile
 import time
 from pathlib import Path
 
+import values_test
 from mysql_case import COMMAND, PORT, Case, server
 
 from soak import scaled
@@ -34,6 +37,10 @@ COPY (
   SELECT o.id, p.n AS price, r.n AS rate FROM '{url}/orders' o
   JOIN lookup(source('{url}/prices'{option})) p ON p.id = o.n JOIN lookup('{url}/rates') r ON r.id = o.n
 ) TO '{url}/rated'
+"""
+BOTH_TYPES = """
+COPY (FROM '{url}/t') TO 'typed.jsonl';
+COPY (FROM source('{url}/u', types := {{{types}}})) TO 'text.jsonl';
 """
 TWICE = """
 import rainstorm
@@ -96,6 +103,28 @@ class Jobs(JobCase):
         self.start('sql', f"FROM '{self.url}/t'", '-o', f'{self.url}/copied')
         self.assertEqual(self.job.wait(), 0, (self.folder / 'stderr').read_text())
         self.assertEqual(self.selected('copied'), self.selected())
+
+    def test_a_query_gets_the_same_from_row_groups_as_from_lines(self):
+        """Each sample is among the first rows, which are lines, and among the later ones."""
+        only_as_lines = re.compile(r'^TIME\b|FLOAT|JSON|BLOB|BINARY|POINT|GEOMETRY|VECTOR|UUID|DECIMAL\(65')
+        samples = {name: each for name, each in values_test.SAMPLES.items() if not only_as_lines.search(name)}
+        samples['DOUBLE'] = [*samples['DOUBLE'], '1e0', '1e16', '1e-5', '-0e0']
+        values_test.Values.create(self, samples)
+        values_test.Values.insert(self, [list(literals) for literals in samples.values()])
+        names = [f'c{index}' for index in range(len(samples))]
+        self.sql('INSERT INTO t (id) VALUES ' + ', '.join(f'({n})' for n in range(100, 12_000)))
+        self.sql(f'INSERT INTO t SELECT id + 20000, {", ".join(names)} FROM t WHERE id < 100')
+        as_text = ', '.join(f"'{name}': 'VARCHAR'" for name in names)
+        (self.folder / 'q.sql').write_text(BOTH_TYPES.format(url=self.url, types=as_text))
+        self.sql('CREATE TABLE u LIKE t', 'INSERT INTO u SELECT * FROM t')
+        self.start('sql', 'q.sql')
+        self.assertEqual(self.job.wait(), 0, (self.folder / 'stderr').read_text())
+        for file in ('typed.jsonl', 'text.jsonl'):
+            lines = (self.folder / file).read_bytes().split(b'\n')[:-1]
+            rows = {row.pop('id'): row for row in (json.loads(line, parse_float=str) for line in lines)}
+            self.assertEqual(len(lines), self.sql('SELECT COUNT(*) FROM t')[0][0])
+            for (key,) in self.sql('SELECT id FROM t WHERE id < 100'):
+                self.assertEqual(rows[key + 20000], rows[key])
 
     def test_a_job_that_reads_only_rows_fails_rather_than_repeat_them(self):
         self.sql('CREATE TABLE t (id INT PRIMARY KEY)', 'INSERT INTO t VALUES (1)')

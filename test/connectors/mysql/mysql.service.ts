@@ -11,7 +11,7 @@ import { FLAVORS, type Flavor, MySqlServer, mysqlMissing } from './server.ts';
 /** Whole jobs are costly, and the engine does the same for both servers, so each server gets half of them. */
 const MODULES: readonly [name: string, claim: string, flavors: readonly Flavor[]][] = [
   ['values_test', 'the snapshot and the log give equal values', FLAVORS],
-  ['lines_test', 'the server spells rows as Python does', FLAVORS],
+  ['columns_test', 'Arrow tables have the same values as rows', FLAVORS],
   ['changes_test', 'changes keep a copy equal to SELECT', FLAVORS],
   ['unlogged_test', 'changes that the log lacks are noticed', FLAVORS],
   ['tables_test', 'several tables share a stream and whole transactions', FLAVORS],

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pymysql
 
-from connectors.mysql import follower, snapshot
+from connectors.mysql import follower, table_rows
 from connectors.mysql.binlog.position import Position
 from connectors.mysql.sink import MySqlSink
 from connectors.mysql.source import MySqlSource
@@ -24,8 +24,8 @@ SERVERS = Path(__file__).parents[2] / 'servers'
 
 # Every transaction then moves the position, so that a test knows when the source has read it.
 follower.PROGRESS_SECONDS = 0
-# Copies then have Python's values, as changes do. `lines_test.py` compares those with the lines.
-snapshot.has_lines = lambda table, has_left_out: False
+# Copies then have Python's values, as changes do. `columns_test.py` compares those with Arrow's.
+table_rows.DECODED_CHUNKS = 1_000_000
 
 
 def connect(database=None, port=PORT, **settings):

@@ -22,7 +22,8 @@ import pymysql
 from rainstorm.connectors import ConnectorError, Context
 
 from ..errors import LOG_UNREADABLE, LOGIN_DENIED, RDS_REMEDY, REPLICATION_DENIED
-from ..session import PACKET_MAX, YEAR_SECONDS, Session, literal
+from ..session import YEAR_SECONDS, Session, literal
+from ..text_rows import PACKET_MAX
 from .fields import Fields
 from .gtids import Gtids, MySqlGtids
 from .position import RESTART, log_status

@@ -3,8 +3,8 @@
 A new copy must reset a column of the job in each row that lacks its field, even if only a later part of the copy has
 that field, or none. So `prepare` collects the fields of all parts, and the progress table has those of earlier batches.
 
-It has one list for the *holders*, the jobs that maintain or replace all rows and so succeed each other. Any other job has
-a list under its name. Only a new copy by a job of that name resets those columns, since the job may still be writing them.
+It has one list for the *holders*, the jobs that maintain or replace all rows and so succeed each other. Any other job
+has a list under its name. It may still be writing those columns, so only a new copy under that name resets them.
 """
 
 from __future__ import annotations

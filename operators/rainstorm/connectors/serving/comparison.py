@@ -9,7 +9,7 @@ from ..errors import ConnectorError
 from ..sink import Sink
 from ..source import Records, Source, TableRecords
 from .event_loop import result_of
-from .record_lines import RecordLines, as_list
+from .record_lines import RecordLines
 
 # The types that the system declares, and lines of JSON.
 Chunk = tuple[Mapping[str, str], bytes]
@@ -58,7 +58,7 @@ def sink_chunks(sink: Sink, source: Source | None) -> Iterator[Chunk]:
 def _lines(rows: Any, columns: Mapping[str, str]) -> bytes:
     lines = RecordLines(wants_changes=False, follow=False, skipped=(), refused={})
     lines.declare(columns)
-    text, _, bad = lines.lines(as_list(rows))
+    text, _, bad = lines.lines(rows)
     if bad:
         raise ConnectorError(f'a row cannot be read: {bad[0].reason}')
     return text

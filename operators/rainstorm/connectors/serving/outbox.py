@@ -26,7 +26,7 @@ ANSWER_BYTES = 2 << 20
 
 
 class Share(NamedTuple):
-    """`table` is an index into the source's tables."""
+    """`table` is an index into the source's tables. With `groups`, `text` has Parquet files of these rows and bytes."""
 
     text: bytes
     size: int
@@ -35,6 +35,7 @@ class Share(NamedTuple):
     columns: Mapping[str, str] | None = None
     bad: Sequence[BadRecord] = ()
     new_fields: Sequence[str] = ()
+    groups: Sequence[tuple[int, int]] = ()
 
 
 class Run(NamedTuple):
@@ -171,7 +172,7 @@ class Outbox:
                 first = firsts.get(share.table)
                 if first is None:
                     firsts[share.table] = share
-                elif share.is_snapshot != first.is_snapshot or share.columns is not None:
+                elif not _continues(first, share):
                     is_alike = False
             if runs and (count > most or size > ANSWER_BYTES or not is_alike):
                 break
@@ -183,12 +184,18 @@ class Outbox:
         return [item for item in taken if isinstance(item, Run)]
 
 
+def _continues(first: Share, share: Share) -> bool:
+    is_alike = (share.is_snapshot, bool(share.groups)) == (first.is_snapshot, bool(first.groups))
+    return is_alike and share.columns is None
+
+
 def _joined(shares: Sequence[Share]) -> Head:
     """Describes the consecutive shares of one table."""
     return {
         'table': shares[0].table,
         'count': sum([share.size for share in shares]),
         'bytes': sum([len(share.text) for share in shares]),
+        'groups': [{'rows': rows, 'bytes': size} for share in shares for rows, size in share.groups],
         'isSnapshot': shares[0].is_snapshot,
         'columns': shares[0].columns,
         'newFields': [name for share in shares for name in share.new_fields],

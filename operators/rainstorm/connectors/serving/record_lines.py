@@ -37,6 +37,7 @@ class RecordLines:
         self, *, wants_changes: bool, follow: bool, skipped: Sequence[str], refused: Mapping[str, str]
     ) -> None:
         self._is_typed = False
+        self._columns: Mapping[str, str] = {}
         self._spell: Spell | None = None
         self._wants_changes = wants_changes
         self._follow = follow
@@ -51,17 +52,31 @@ class RecordLines:
     def declare(self, columns: Mapping[str, str]) -> None:
         """Gives the types of the rows from now on."""
         self._is_typed = True
+        self._columns = columns
         self._spell = row_speller(columns)
 
     def resume(self) -> None:
         """Says that an earlier attempt has given rows."""
         self._has_given_rows = True
 
-    def lines(self, rows: Sequence[Any], commit: int | None = None) -> tuple[bytes, int, list[BadRecord]]:
+    def groups(self, rows: Any) -> list[tuple[int, bytes]] | None:
+        """`Records.rows` as row groups, each with its number of rows. None if they must become lines."""
+        if self._wants_changes or not self._is_columnar(rows):
+            return None
+        from .arrow_rows import row_groups
+
+        groups = row_groups(rows, self._columns)
+        self._has_given_rows |= bool(groups)
+        return groups
+
+    def lines(self, rows: Any, commit: int | None = None) -> tuple[bytes, int, list[BadRecord]]:
         """The lines, each with its line feed; their number; and the records that cannot be read.
 
         `commit` numbers the transaction of changes, for a query that orders them.
         """
+        if self._is_columnar(rows):
+            return self._table_lines(rows, commit), len(rows), []
+        rows = as_list(rows)
         if self._spell is not None:
             rows = [_spelled(self._spell, row) for row in rows]
         kinds = set(map(type, rows))
@@ -70,9 +85,7 @@ class RecordLines:
             bad = [row for row in rows if type(row) is BadRecord]
             rows = [row for row in rows if type(row) is not BadRecord]
             kinds.remove(BadRecord)
-        if self._wants_changes and kinds == {bytes} and not self._is_emptied:
-            rows = _snapshot_lines(rows, commit)
-        elif self._wants_changes:
+        if self._wants_changes:
             rows, kinds = self._changes(rows, commit), {dict}
         elif Change in kinds:
             rows = self._new_rows(rows)
@@ -87,6 +100,28 @@ class RecordLines:
         bad += [line for line in lines if isinstance(line, BadRecord)]
         good = [line + b'\n' for line in lines if isinstance(line, bytes)]
         return b''.join(good), len(good), bad
+
+    def _is_columnar(self, rows: Any) -> bool:
+        """Whether they are a table of pyarrow that can be encoded a column at a time."""
+        if not (self._columns and is_table(rows)):
+            return False
+        rows.validate(full=True)
+        return len(rows) > 0 and 0 < len(set(rows.column_names)) == rows.num_columns and not self._is_emptied
+
+    def _table_lines(self, table: Any, commit: int | None) -> bytes:
+        from .arrow_rows import json_lines
+
+        plain = RecordLines(wants_changes=False, follow=False, skipped=(), refused={})
+
+        def encode(name: str) -> list[bytes]:
+            plain.declare({'': self._columns[name]} if name in self._columns else {})
+            text, _, _ = plain.lines(as_list(table.select([name]).rename_columns([''])))
+            return [line.partition(b':')[2][:-1].lstrip() for line in text.split(b'\n')[:-1]]
+
+        end = '}' if commit is None else f', "commit": {commit}}}'
+        around = ('{"op": "snapshot", "before": null, "after": ', end) if self._wants_changes else ('', '')
+        self._has_given_rows = True
+        return json_lines(table, self._columns, around, encode)
 
     def _changes(self, rows: Sequence[Any], commit: int | None) -> list[dict[str, Any]]:
         changes = list(map(_envelope, rows))
@@ -148,6 +183,11 @@ class RecordLines:
         return JsonWriter().text(_typed(row) if self._is_typed else row).encode('utf-8', 'backslashreplace')
 
 
+def is_table(rows: Any) -> bool:
+    """Whether `Records.rows` is a table or a record batch of pyarrow."""
+    return type(rows).__module__ == 'pyarrow.lib' and hasattr(rows, 'column_names')
+
+
 def as_list(rows: Any) -> Sequence[Any]:
     """`Records.rows`, which may be Arrow's."""
     if isinstance(rows, (list, tuple)):
@@ -181,11 +221,6 @@ def _envelope(row: Any) -> dict[str, Any]:
     if not isinstance(row, Mapping):
         raise TypeError(f'a source with has_changes must yield dictionaries and changes, not {type(row).__name__}')
     return {'op': 'snapshot', 'before': None, 'after': row}
-
-
-def _snapshot_lines(rows: Sequence[bytes], commit: int | None) -> list[bytes]:
-    end = b'}' if commit is None else b', "commit": %d}' % commit
-    return list(map((b'{"op": "snapshot", "before": null, "after": %b' + end).__mod__, rows))
 
 
 def _messages(messages: Sequence[bytes]) -> bytes | None:

@@ -9,7 +9,7 @@ from ..errors import ConnectorError
 from ..source import BadRecord, Change, CopyProgress, Idle, Records, Source, SplitEnd, TableRecords
 from .outbox import Run, Share
 from .positions import position_of, text_of
-from .record_lines import RecordLines, as_list
+from .record_lines import RecordLines, as_list, is_table
 from .session import Head
 
 
@@ -24,6 +24,7 @@ class _Table:
         self.index = index
         self.url: str = request['url']
         self.needs_order: bool = request.get('needsOrder', False)
+        self.takes_groups: bool = request.get('takesGroups', False)
         # For a table that a query looks up, its `migration`, and the `refusal` of inserts into its `streams`.
         self.lookup: Head = request.get('lookup') or {}
         self.awaits_first_copy: bool = request['isNew']
@@ -187,7 +188,10 @@ class Runs:
         if columns is not None and columns != table.columns:
             new_columns = table.columns = dict(columns)
             table.lines.declare(new_columns)
-        rows = as_list(given)
+        if table.takes_groups and (groups := table.lines.groups(given)):
+            files, sizes = b''.join(file for _, file in groups), [(count, len(file)) for count, file in groups]
+            return Share(files, len(given), table.index, self._source.has_changes, new_columns, groups=sizes)
+        rows = given if table.fields is None and is_table(given) else as_list(given)
         new_fields: list[str] = []
         if table.fields is not None:
             known = len(table.fields)
@@ -201,7 +205,7 @@ class Runs:
         except ConnectorError as error:
             error.table = table.url
             raise
-        is_snapshot = self._source.has_changes and bool(rows) and _is_of_snapshot(rows[-1])
+        is_snapshot = self._source.has_changes and len(rows) > 0 and (is_table(rows) or _is_of_snapshot(rows[-1]))
         bad = [BadRecord(*map(str, record)) for record in bad]
         return Share(text, size, table.index, is_snapshot, new_columns, bad, new_fields)
 

@@ -168,6 +168,19 @@ class QueryTables(ViewFeeder):
         self._queue(side, copy_text, QueuedBatch(data, count, self.context.unanswered, open_records))
         return True
 
+    def take_group(self, side: int, block: bytes, count: int) -> bool:
+        """Like `take_text`, for a plug-in's row group. False if the query reads a column as another type."""
+        stored = RowGroups.of(block)
+        if stored is None or self.state.binding.plan is None or self.node.tables[side].has_lines:
+            return False
+        if not self._types(side).items() <= dict(stored.types).items():
+            return False
+        if self._is_satisfied(side):
+            self.count(self.node, count, 0)
+        else:
+            self._queue_group(side, stored, block, count)
+        return True
+
     def with_empty_strings(self, side: int, piece: Piece, data: bytes, form: Mapping[str, Any]) -> Piece:
         """Tell quoted empty fields from missing ones, in a batch of a source whose records are read one by one."""
         csv = _csv_layout(form)
@@ -215,10 +228,8 @@ class QueryTables(ViewFeeder):
 
     def _take_columns(self, side: int, block: bytes, count: int, read: Callable[[], Piece]) -> None:
         """Takes a block of Parquet, which is either a whole row group or columns that the engine has decoded."""
-        if stored := RowGroups.of(block):  # the engine decodes the rows for their dead letters
-            self._queue(side, stored, QueuedBatch(block, count, self.context.unanswered, lambda: _undecoded))
-            if len(self._queues[side].batches) == GROUP_FILES:
-                self.absorb_queues()
+        if stored := RowGroups.of(block):
+            self._queue_group(side, stored, block, count)
             return
         schema = self.state.binding.schemas[side]
         piece = read()
@@ -229,6 +240,12 @@ class QueryTables(ViewFeeder):
         else:
             data = layout.framed(block, count)
             self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, lambda: piece.original))
+
+    def _queue_group(self, side: int, stored: RowGroups, block: bytes, count: int) -> None:
+        """The engine decodes the rows for their dead letters."""
+        self._queue(side, stored, QueuedBatch(block, count, self.context.unanswered, lambda: _undecoded))
+        if len(self._queues[side].batches) == GROUP_FILES:
+            self.absorb_queues()
 
     def _queue(self, side: int, layout: Format, batch: QueuedBatch) -> None:
         batch.origins_in = self.context.origins_in
