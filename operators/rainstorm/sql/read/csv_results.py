@@ -18,7 +18,6 @@ CSV = 'csv'
 # No value of these types needs quotes or is a formula.
 _PLAIN_TYPES = (*INTEGERS, 'BOOLEAN', 'DOUBLE', 'FLOAT', 'DATE', 'TIME', 'UUID', 'INTERVAL', 'BLOB')
 _PLAIN_FAMILIES = ('DECIMAL', 'TIMESTAMP')
-_ROW_START = re.compile(rb'^[^{]', re.MULTILINE)
 
 
 def csv_row(plan: Plan) -> str | None:
@@ -60,7 +59,7 @@ def _quoted(text: str) -> str:
 
 def with_places(lines: bytes, columns: Sequence[str]) -> bytes:
     """Declares the columns before the first row among these lines of `csv_row`."""
-    first = _ROW_START.search(lines)
+    first = re.search(rb'(?m)^[^{]', lines)
     if first is None:
         return lines
     places = json.dumps({name: place for place, name in enumerate(columns)}, separators=(',', ':'))
