@@ -1,7 +1,9 @@
 /** A column that is empty in the first run of a load gets the type of its first values. */
+import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { Place, range } from '../../e2e/helpers/place.ts';
+import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { runTool, toolsMissing } from '../parquet/tools.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from '../postgres/server.ts';
@@ -53,4 +55,17 @@ testUnless(postgresMissing ?? toolsMissing, 'later numbers stay numbers', async 
   }
   const { stdout } = await place.run(['sql', "SELECT max(fee), max(nested.fee) FROM 'many'"]);
   t.deepEqual(Object.values(JSON.parse(stdout)), [10, 10]);
+});
+
+testUnless(postgresMissing, 'so they do in a followed job', async (t) => {
+  const place = new Place(t);
+  const url = `${server.url('followed')}?password.file=${place.write('password', PASSWORD)}`;
+  const path = place.write('in.jsonl', '{"id":1,"fee":null}\n');
+  const running = place.start(['sql', "SELECT fee AS paid FROM 'in.jsonl'", '--follow', '-o', url]);
+  t.teardown(() => running.interrupt());
+  const rows = () => server.sql('SELECT paid, pg_typeof(paid) FROM followed').catch(() => []);
+  await until(async () => (await rows()).length === 1, { what: 'the first row' });
+  appendFileSync(path, '{"id":2,"fee":10}\n');
+  await until(async () => (await rows()).length === 2, { what: 'the second row' });
+  t.true((await rows()).includes('10|bigint'));
 });
