@@ -1,3 +1,4 @@
+import { deflateSync } from 'node:zlib';
 import test from 'ava';
 import { decodeJobSpec } from '../../src/job/index.ts';
 import { upgradeSpec } from '../../src/upgrade/job/stored-spec.ts';
@@ -57,4 +58,23 @@ test('an invalid spec passes the steps, and is then refused', (t) => {
       t.throws(() => decodeJobSpec(spec)),
       { code: 'JOB_SPEC_INVALID' },
     );
+});
+
+test('a query with * says of which tables of changes it shows new columns', (t) => {
+  const [cats, owners] = [{ id: 'int32', name: 'string' }, { id: 'int32' }];
+  const plan = {
+    inputs: [
+      { columns: Object.entries(cats), known_fields: { id: 'json', name: 'json' } },
+      { columns: Object.entries(owners), known_fields: {} },
+    ],
+  };
+  const query = {
+    binding: deflateSync(JSON.stringify({ plan })).toString('base64'),
+    reads: { cats, owners },
+    identities: { cats: ['id'], owners: ['id'] },
+  };
+  const upgraded = (fields: object) => upgradeSpec({ queries: [{ ...query, ...fields }] });
+  t.deepEqual(upgraded({}), { queries: [{ ...query, showsNewColumns: ['cats'] }] });
+  for (const fields of [{ inserts: ['cats'] }, { bindingForm: 2 }, { binding: 'damaged' }])
+    t.deepEqual(upgraded(fields), { queries: [{ ...query, ...fields }] });
 });

@@ -5,6 +5,7 @@
  * 2. A spec does not say which release stored it. So each step recognizes its own case, and changes no other spec.
  * 3. The value may be invalid. A step skips what it does not expect, and the validation reports that.
  */
+import { withShownColumns } from './shown-columns.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -29,6 +30,7 @@ const STEPS: readonly Step[] = [
   { until: '1.1.0', at: [], convert: ({ sqlVersion: _, ...spec }) => spec },
   { until: '1.1.0', at: ['sources'], convert: withDecimalCheck },
   { until: '1.1.0', at: ['queries'], convert: ({ decimalColumns: _, ...query }) => query },
+  { until: '1.1.0', at: ['queries'], convert: withShownColumns },
 ];
 
 /** Fields that the steps remove. A leader of 1.1.0 gives a job that has them only to a node that names them as features. */
