@@ -225,7 +225,10 @@ def does_more(frame: FrameType | None) -> bool:
 
     while frame is not None:
         code = frame.f_code.co_code
-        if any(opname[code[at]] not in DEFINITIONS for at in range(frame.f_lasti + 2, len(code), 2)):
-            return True
+        for at in range(frame.f_lasti + 2, len(code), 2):
+            if opname[code[at]] not in DEFINITIONS:
+                return True
+            if opname[code[at]] == 'RETURN_VALUE':  # only the handlers of earlier `try` and `with` blocks follow
+                break
         frame = frame.f_back
     return False

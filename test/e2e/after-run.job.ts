@@ -53,3 +53,20 @@ open('seen.txt', 'w').write(str(len(zones)))
   t.regex(stderr, /the code after run\(\) in main\.py was not run/);
   t.false(place.files().includes('seen.txt'));
 });
+
+test('a with block before run() is no code after it', async (t) => {
+  const place = project(new Place(t));
+  const script = `import rainstorm
+with open('trips.csv') as file:
+    zones = [file.readline()]
+trips = rainstorm.csv('trips.csv')
+trips.filter(lambda trip: not zones.append(trip.zone), stateful=True)
+trips.to('copy.jsonl')
+rainstorm.run()
+`;
+  place.write('main.py', script);
+  const env = { RAINSTORM_FAILPOINT: 'export.before-marker:1' };
+  t.is((await rainstorm(t, ['run', 'main.py'], { cwd: place.dir, env })).signal, 'SIGKILL');
+  await place.done(t, ['run', 'main.py']);
+  t.is(place.lines('copy.jsonl').length, 4);
+});

@@ -125,6 +125,8 @@ export class BatchSession implements ProtocolSession {
   }
 
   states(mayExtend: boolean): Promise<SnapshotPart | null> {
+    // The end closes the state, and a process that is kept afterwards would die of the request.
+    if (this.#isEnding) return Promise.resolve(null);
     this.#process.write(frameHead({ kind: 'snapshot', extend: mayExtend || undefined }));
     return new Promise((resolve) => this.#snapshots.push(resolve));
   }
