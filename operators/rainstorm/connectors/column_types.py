@@ -126,7 +126,7 @@ class ColumnTypes:
     def _with_first_types(self, column: _Column, given: DataType, values: Sequence[Any]) -> DataType | None:
         """The column's type, in which text that has had no value gives way to the type of its first ones.
 
-        A key, a member and a column of an empty table cannot wait for a value, so they are created as text.
+        A query gives a column that is empty in its input so far as text.
         """
         old, stored = column.type, column.stored
         assert stored is not None

@@ -137,7 +137,7 @@ function settingsOf(
       columns,
       claim: claimOf(context),
     },
-    typesOf: typing(spec, checked.columns.length > 0),
+    typesOf: typing(spec),
   };
 }
 
@@ -158,8 +158,8 @@ function keptColumns({ keepsRecords, sourceTypes = {}, mirrored }: SinkSpec): [s
   return keepsRecords ? Object.entries(sourceTypes).filter(isReported) : [];
 }
 
-/** Gives each column its type by the rules of `types/row.ts`. Only a query's `null` says that it has no value. */
-function typing(spec: SinkSpec, isOfQuery: boolean): (reported: string) => RunTypes {
+/** Gives each column its type by the rules of `types/row.ts`. */
+function typing(spec: SinkSpec): (reported: string) => RunTypes {
   const reader = new RowReader({ ...spec, columns: [] });
   return (reported) => {
     const ofStep: FieldTypes = reported === '' ? {} : JSON.parse(reported);
@@ -167,7 +167,7 @@ function typing(spec: SinkSpec, isOfQuery: boolean): (reported: string) => RunTy
     const likely = new Map<string, string>();
     for (const name of Object.keys({ ...spec.sourceTypes, ...ofStep })) {
       const { type, hint } = reader.typingOf(name, reported) ?? {};
-      if (type === undefined || (type.kind === 'null' && !isOfQuery)) continue;
+      if (type === undefined || type.kind === 'null') continue;
       (hint === undefined ? types : likely).set(name, formatType(type));
     }
     return { types: Object.fromEntries(types), likely: Object.fromEntries(likely) };

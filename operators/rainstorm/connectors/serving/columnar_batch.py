@@ -116,6 +116,6 @@ def _check_years(column: Any) -> None:
 
 
 def _in_type(table: Any, name: str, text: str) -> Any:
-    if 'uuid' in text or 'null' in text:  # Arrow has no cast to these
+    if 'uuid' in text:  # Arrow has no cast to its text
         return arrow_table({name: text}, table.select([name]).to_pylist())[name]
     return table[name].cast(arrow_type(text))

@@ -243,7 +243,7 @@ def _all_fit(name: str, text: str, rows: Sequence[Mapping[str, Any]]) -> bool:
 
 def _wider(first: str, second: str) -> str:
     """The type of a column that has both types within one batch."""
-    if second in (first, 'null'):
+    if first == second:
         return first
     if first.startswith('decimal') and second.startswith('decimal'):
         scales = [parse_type(text)[2] for text in (first, second)]

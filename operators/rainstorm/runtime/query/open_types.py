@@ -6,6 +6,7 @@ numbers of later nights as text. So while such a result is null, it has the type
 
 from __future__ import annotations
 
+from ..._traits_table import BUILT_IN
 from ...graph.query import Query
 from ...sql.api import Accepts, column_of_path, open_results
 from .declarations import guessed_columns
@@ -20,10 +21,13 @@ if TYPE_CHECKING:
 
 
 def waits_for_types(sink: LineSink) -> bool:
-    """Whether it can give a column its type later. A single file and the schema of a topic need all types at once."""
+    """Whether it can give a column its type later. A single file and the schema of a topic need all types at once.
+
+    A plug-in would leave the column out meanwhile. So it gets text, which `ColumnTypes` replaces at the first value.
+    """
     can_wait = False
     for kind, traits in sink.connectors.items():
-        if traits.holds == 'messages':
+        if traits.holds == 'messages' or kind not in BUILT_IN:
             return False
         is_table = traits.holds == 'rows' and traits.types != 'loose'
         is_archive = traits.holds == 'files' and kind != 'file'
