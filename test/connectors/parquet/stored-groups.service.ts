@@ -66,3 +66,12 @@ testUnless(
     t.is(Buffer.from(await rows.lines({ rows: 2, bytes: 100 })).toString(), '{"ID":0}\n{"ID":1}\n');
   },
 );
+
+testUnless(toolsMissing, 'a large row group has its instants in a zone east of UTC', async (t) => {
+  const place = await placeWith(t, 20_000);
+  const count = (zone: string) =>
+    place.run(['sql', "SELECT count(DISTINCT zoned) AS n FROM 'sales'", '--time-zone', zone]);
+  const { code, stdout, stderr } = await count('Europe/Berlin');
+  t.is(code, 0, stderr);
+  t.is(stdout, (await count('UTC')).stdout);
+});

@@ -23,7 +23,7 @@ from .scalar_conversion import RANGE_ENDS
 _LENGTH_BYTES = 4
 _ZONED = to_duck(('timestamptz',))
 # DuckDB reads earlier values from a file, but fails when it computes with them.
-_EARLIEST = {'DATE': '-5877641-06-25', 'TIMESTAMP': '-290308-12-22', _ZONED: '-290308-12-22'}
+_EARLIEST = {'DATE': '-5877641-06-25', 'TIMESTAMP': '-290308-12-22', _ZONED: '-290308-12-22 00:00:00+00'}
 
 
 @dataclass(frozen=True)
