@@ -344,6 +344,13 @@ class Folders(unittest.TestCase):
         for query in ('SELECT 10 * max(o.id) FROM FOLDER', "SELECT sum(o.n) FROM source(FOLDER, optional := 'o.n')"):
             self.assertEqual(self.read(query, *texts, extension='jsonl'), [(10,)])
 
+    def test_a_column_does_not_name_a_member_that_is_spelled_like_it(self):
+        texts = [json_lines([{'n': 1, 'o': {'id': 1, name: 5}}] * 2) for name in 'nm']
+        for query in ('SELECT sum(n + o.id) FROM FOLDER', 'SELECT sum(t.n + t.o.id) FROM FOLDER AS t'):
+            self.assertEqual(self.read(query, *texts, extension='jsonl'), [(8,)])
+        with self.assertRaisesRegex(UnsupportedError, r'has the key o\.m'):
+            self.read("SELECT sum(o['n']) FROM FOLDER", *texts, extension='jsonl')
+
     def test_a_sparse_json_key_is_null(self):
         for later in ([{'m': 7}, {'m': 8}, {'id': 1}], [{'url': '/a'}, {'url': '/b'}], [{'m': 7}]):
             self.assertEqual(self.total(later), [(11,)])
