@@ -42,6 +42,13 @@ export const GUARDS: readonly Guard[] = [
     bugs: { [`${ENGINE}/job/stored-spec.ts`]: ['byArrival: true', 'byArrival: false'] },
   },
   {
+    file: 'test/upgrade/stored-spec.test.ts',
+    title: 'says of which tables of changes it shows new columns',
+    bugs: {
+      [`${ENGINE}/job/shown-columns.ts`]: ['known_fields).length > 0', 'known_fields).length >= 0'],
+    },
+  },
+  {
     file: 'test/upgrade/python-api.test.ts',
     title: 'each limit ends',
     bugs: { [`${ENGINE}/python-api.ts`]: ['pythonApi <= 3', 'pythonApi < 3'] },

@@ -8,9 +8,12 @@ from __future__ import annotations
 
 from ..formats.data_types import parse_type
 from ..graph.query import Query
-from ..runtime.query.binding import Binding
 from ..runtime.query.declarations import declared_types
 from ..sql.api import SqlError, compares_whole_maps, index_of, sql_type
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ..runtime.query.binding import Binding
 
 
 def refuse_unsorted_maps(node: Query, stored: Binding) -> None:
