@@ -122,7 +122,7 @@ class NewCopies(WritesCase):
         sink.number = sink.open()
         return sink
 
-    def test_a_new_job_resets_what_its_predecessors_wrote_and_nothing_else(self):
+    def test_a_new_job_resets_what_jobs_of_its_name_wrote_and_nothing_else(self):
         self.sql('CREATE TABLE t (id INT PRIMARY KEY, a INT, b INT, other INT, own INT)')
         for name, field, is_maintained in (('old', 'a', True), ('new', 'b', False), ('rival', 'other', False)):
             sink = self.job(name)
@@ -130,7 +130,7 @@ class NewCopies(WritesCase):
             sink.release()
         self.sql('UPDATE t SET own = 5')
         self.write(self.job('new'), [{'id': 1}], truncates=True)
-        self.assertEqual(self.selected(), [(1, None, None, 1, 5)])
+        self.assertEqual(self.selected(), [(1, 1, None, 1, 5)])
         self.sql('UPDATE t SET a = 6, b = 6')
         self.write(self.job('new'), [{'id': 1}], truncates=True)
         self.assertEqual(self.selected(), [(1, 6, 6, 1, 5)])

@@ -109,7 +109,7 @@ export function newCopyCases(dialect: Dialect): Record<string, Case> {
       t.deepEqual(await db.sql('SELECT * FROM lost'), ['1|mine now|mine']);
     },
 
-    async 'a new job resets what its predecessors have written, and nothing else'(t, db) {
+    async 'a new job resets what jobs of its name have written, and nothing else'(t, db) {
       await db.sql(
         'CREATE TABLE heir (id integer PRIMARY KEY, a text, b text, other text, own text)',
       );
@@ -128,7 +128,7 @@ export function newCopyCases(dialect: Dialect): Record<string, Case> {
         await writer.apply(TRUNCATION, put({ id: 1 }));
         return db.sql('SELECT * FROM heir');
       };
-      t.deepEqual(await restart(), ['1|NULL|NULL|rival|mine']);
+      t.deepEqual(await restart(), ['1|old|NULL|rival|mine']);
       await db.sql("UPDATE heir SET a = 'mine', b = 'mine'");
       t.deepEqual(await restart(), ['1|mine|mine|rival|mine']);
     },

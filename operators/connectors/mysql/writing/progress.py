@@ -1,7 +1,7 @@
 """The table `rainstorm_progress`.
 
 A writer's row has its newest epoch, and the number of its last batch. The row `owner of TABLE`, which all writers of
-that table share, has the text for `Batch.claim` in the column `job`. A row `columns of ...` has a list for
+that table share, has the text for `Batch.claim` in the column `job`. A row `columns by ...` has a list for
 `written_columns.py` there, which outlives the job.
 """
 
@@ -83,13 +83,13 @@ class Progress:
     def set_owner(self, text: str) -> None:
         self._session.run(f'UPDATE {self._table} SET job = {literal(text)} WHERE writer = {self._owner_key}')
 
-    def columns(self, is_of_holders: bool) -> set[str]:
-        found = self._session.run(f'SELECT job FROM {self._table} WHERE writer = {self._columns_key(is_of_holders)}')
+    def columns(self) -> set[str]:
+        found = self._session.run(f'SELECT job FROM {self._table} WHERE writer = {self._columns_key()}')
         return set(json.loads(found[0][0])) if found else set()
 
-    def set_columns(self, is_of_holders: bool, names: Collection[str]) -> None:
+    def set_columns(self, names: Collection[str]) -> None:
         text = literal(json.dumps(sorted(names), ensure_ascii=False))
-        row = f'{self._columns_key(is_of_holders)}, {text}, 0, 0, FALSE'
+        row = f'{self._columns_key()}, {text}, 0, 0, FALSE'
         self._session.run(f'INSERT INTO {self._table} VALUES ({row}) ON DUPLICATE KEY UPDATE job = {text}')
 
     def has_table(self) -> bool:
@@ -109,7 +109,7 @@ class Progress:
         name = literal(f'{fact} of {self._session.address.table}')
         return f'IF(@@lower_case_table_names, LOWER({name}), {name})'
 
-    def _columns_key(self, is_of_holders: bool) -> str:
+    def _columns_key(self) -> str:
         """The names of the table and the job may be too long for a key."""
         key, job = self._key_of_table('columns'), literal(f' by {self._context.job_name}')
-        return key if is_of_holders else f"CONCAT('columns by ', SHA2(CONCAT({key}, {job}), 256))"
+        return f"CONCAT('columns by ', SHA2(CONCAT({key}, {job}), 256))"

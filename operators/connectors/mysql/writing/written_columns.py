@@ -3,8 +3,8 @@
 A new copy must reset a column of the job in each row that lacks its field, even if only a later part of the copy has
 that field, or none. So `prepare` collects the fields of all parts, and the progress table has those of earlier batches.
 
-It has one list for the *holders*, the jobs that maintain or replace all rows and so succeed each other. Any other job
-has a list under its name. It may still be writing those columns, so only a new copy under that name resets them.
+Each job name has its own list. A column that a job of another name has written may be the user's by now, or still be
+written by that job.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ class WrittenColumns:
 
     def __init__(self) -> None:
         self._number = 0
-        # The lists in the progress table, if they are known, by whether each is that of the holders.
-        self._stored: dict[bool, set[str]] | None = None
+        # The list in the progress table, if it is known.
+        self._stored: set[str] | None = None
         # The fields after the last truncation of the batch `_number`, if it has one.
         self._copied: set[str] | None = None
 
@@ -45,18 +45,17 @@ class WrittenColumns:
         if not tracked:
             return set(target.table.columns)
         is_holder = batch.is_maintained or self._copied is not None
-        before = self._stored or {of_holders: progress.columns(of_holders) for of_holders in (True, False)}
-        is_inherited = is_holder and batch.number == 1 and self._stored is None and any(before.values())
+        before = progress.columns() if self._stored is None else self._stored
+        is_inherited = is_holder and batch.number == 1 and self._stored is None and bool(before)
         # The user may have created the table again, and given its columns another purpose.
         if batch.truncates or (is_inherited and not has_rows()):
-            after = {True: set(self._copied or _among_fields(tracked, batch)), False: set[str]()}
+            after = set(self._copied or _among_fields(tracked, batch))
         else:
-            after = {**before, is_holder: before[is_holder] | _among_fields(tracked - before[is_holder], batch)}
-        for of_holders, names in after.items():
-            if names != before[of_holders]:
-                progress.set_columns(of_holders, names)
+            after = before | _among_fields(tracked - before, batch)
+        if after != before:
+            progress.set_columns(after)
         self._stored = after
-        unwritten = tracked.difference(*before.values(), *after.values())
+        unwritten = tracked - before - after
         # A load replaces whole rows.
         return {
             column
