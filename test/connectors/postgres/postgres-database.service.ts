@@ -134,6 +134,29 @@ testUnless(postgresMissing, 'a query with * is rebuilt for each new column', asy
   t.deepEqual(await slotsOf('cats'), []);
 });
 
+testUnless(
+  postgresMissing,
+  'an empty string in a large copy is a value of a new column',
+  async (t) => {
+    const { place, start, url } = placeOf(t);
+    await server.sql('CREATE TABLE dogs (id int PRIMARY KEY)');
+    await server.sql('INSERT INTO dogs SELECT generate_series(1, 2000)');
+    const query = `FROM '${url('dogs')}'`;
+    const job = start(['sql', query, '--follow', '--name', 'dogs', '--to', url('kept_dogs')]);
+    const ended = job.ended.then(({ stderr }) => Promise.reject(new Error(stderr)));
+    const allRowsHave = (condition: string) => {
+      const count = `SELECT count(*) FROM kept_dogs AS dog WHERE ${condition}`;
+      const isMet = async () => (await server.sql(count).catch(() => [])).join() === '2000';
+      return Promise.race([until(isMet, { what: condition }), ended]);
+    };
+    await allRowsHave('true');
+    await server.sql("ALTER TABLE dogs ADD note text DEFAULT ''");
+    await allRowsHave("to_jsonb(dog) ->> 'note' = ''");
+    await place.done(t, ['stop', 'dogs']);
+    t.deepEqual(await slotsOf('dogs'), []);
+  },
+);
+
 testUnless(postgresMissing, 'a query fails rather than lose a new column', async (t) => {
   const { place, start, untilLine, url } = placeOf(t);
   await server.sql('CREATE TABLE pets (id int PRIMARY KEY); INSERT INTO pets VALUES (1)');

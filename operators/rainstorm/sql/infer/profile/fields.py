@@ -52,13 +52,19 @@ def rows_with_lost_fields(batch: RawBatch) -> dict[int, Path]:
     known = {name: parse_type(kind) for name, kind in batch.spec.known_fields.items()}
     if isinstance(batch.format, (Csv, CopyText)):
         names = [name for (name,) in new_fields(batch.database, batch.spec, batch.format, FIELDS_MAX)]
-        return {row: (name,) for name in reversed(names) for row, _ in batch.texts(name, 'true')}
+        return {row: (name,) for name in reversed(names) for row in _rows_with_text(batch, name)}
     found = {}
     for row, line in enumerate(batch.lines()):
         value = parse_line(line)
         if path := lost_field(value.get('after') if isinstance(batch.format, Changes) else value, ('struct', known)):
             found[row] = path
     return found
+
+
+def _rows_with_text(batch: RawBatch, name: str) -> list[int]:
+    """An empty string is a value in a database's rows, so the column is not read as JSON."""
+    column = batch.column(name, ('string',))
+    return [row for (row,) in batch.database.rows(f'SELECT n FROM {column} WHERE value IS NOT NULL')]
 
 
 def other_cases(batch: RawBatch) -> Profiles:
