@@ -364,3 +364,10 @@ test.serial("a step's own variables are refused beside other state", async (t) =
   await load.add('shop,n', 'a,2').fails(2, /own variables.*--drop-state unique.*--stateless/);
   await load.gives(['a 1', 'a 2'], '--stateless', '--drop-state', 'unique');
 });
+
+test('a lateral unnest only appends, and so needs no state', async (t) => {
+  const query = "SELECT shop, item FROM 'in', unnest(string_split(items, '+')) AS t(item)";
+  const load = new Load(t, query, APPENDED);
+  await load.add('shop,items', 'a,x+y').gives(['a x', 'a y']);
+  await load.add('shop,items', 'a,x', 'b,z').gives(['a x', 'a x', 'a y', 'b z']);
+});

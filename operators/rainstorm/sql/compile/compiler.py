@@ -140,6 +140,10 @@ def _complete(plan: Plan, compiler: _Compiler, visible: Mapping[str, Sequence[st
         compiler.translation.complete(plan)
 
 
+def _has_lateral_join(optimized: Tree) -> bool:
+    return any(is_lateral(node) for node in walk(optimized) if node.get('type') == 'JOIN')
+
+
 def _rules_of(plan: Plan) -> list[tuple[str, str]]:
     return [(operator.name, operator.rule) for operator in plan.operators]
 
@@ -282,7 +286,15 @@ class _Compiler(BoundQuery):
         if any(table.is_timed for table in self.tables.values()):
             if (plan := self._read(optimized, uses_time=True)).append_only:
                 return plan
+        if _has_lateral_join(optimized):
+            from .lateral_unnests import stateless_plan
+
+            if flat := stateless_plan(lambda: self._read(self._flattened(), uses_time=False), self.like):
+                return flat
         return self._read(optimized, uses_time=False)
+
+    def _flattened(self) -> Tree:
+        return self._optimized(self.text, [*FOR_PLANNING, 'unnest_rewriter'])
 
     def _optimized(self, sql: str, optimizers: Sequence[str]) -> Tree:
         """DuckDB's optimized plan, as the syntax tree of an equivalent query."""
@@ -300,14 +312,13 @@ class _Compiler(BoundQuery):
 
     def _followed(self, optimized: Tree) -> tuple[Plan, Builder]:
         """Compiles a followed query. With a lateral join, DuckDB offers two plans, and the cheaper one is used."""
-        joins = [node for node in walk(optimized) if node.get('type') == 'JOIN']
-        if not any(map(is_lateral, joins)):
+        if not _has_lateral_join(optimized):
             return self._in_wanted_form(optimized)
         from .lateral_unnests import cheaper_plan
 
         return cheaper_plan(
             joined=lambda: self._in_wanted_form(optimized),
-            flat=lambda: self._in_wanted_form(self._optimized(self.text, [*FOR_PLANNING, 'unnest_rewriter'])),
+            flat=lambda: self._in_wanted_form(self._flattened()),
             has_lookups=bool(self.query.looked_up),
         )
 

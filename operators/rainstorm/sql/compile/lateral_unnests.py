@@ -1,10 +1,11 @@
-"""Chooses between DuckDB's two plans for `FROM t CROSS JOIN UNNEST(t.items)` over followed input.
+"""Chooses between DuckDB's two plans for `FROM t CROSS JOIN UNNEST(t.items)`.
 
 DuckDB can *flatten* it into an `unnest` in the select list, which works row by row. Otherwise it numbers all rows of
 `t` and joins them with their items, so a change costs as much as the table, and the results count as retractable.
 
-The flat plan hands out its results in the form of the joined one, which stored jobs have and must keep when a type
-widens. Only where it would also hand them out later, once the watermark has passed, does the joined plan stay.
+Over followed input, the flat plan hands out its results in the form of the joined one, which stored jobs have and must
+keep when a type widens. Only where it would also hand them out later, once the watermark has passed, does the joined
+plan stay. A bounded query takes the flat plan if that stores nothing, so a scheduled run has no state to keep.
 """
 
 from __future__ import annotations
@@ -44,6 +45,21 @@ def cheaper_plan(joined: Compile, flat: Compile, has_lookups: bool) -> tuple[Pla
         return joined_plan, joined_builder
     outputs = list(map(_in_form_of, flat_plan.outputs, joined_plan.outputs))
     return replace(_in_form_of(flat_plan, joined_plan), outputs=outputs), flat_builder
+
+
+def stateless_plan(flat: Callable[[], Plan], like: Plan | None) -> Plan | None:
+    """The flat plan of a bounded query. None if it has state, or must continue the state of the plan `like`."""
+    if like is not None and _has_state(like):
+        return None
+    try:
+        plan = flat()
+    except (SqlError, UnreadablePlan, DuckError):
+        return None
+    return None if _has_state(plan) else plan
+
+
+def _has_state(plan: Plan) -> bool:
+    return any(operator.state != 'none' for operator in plan.operators)
 
 
 def _waits_for_watermark(plan: Plan) -> bool:
