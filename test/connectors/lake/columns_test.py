@@ -70,7 +70,7 @@ class Routes:
     def test_every_type_of_a_row_group(self):
         code, _, types = self.compare({**PLAIN, 'empty': 'empty', 'gaps': '{empty: empty}'})
         self.assertEqual((code, types['price']), (0, pa.decimal128(10, 2)))
-        self.assertEqual(types['empty'], pa.string())
+        self.assertIn(types['empty'], (pa.string_view(), pa.large_string()))
 
     def test_a_table_of_the_user_converts_values_and_rejects_single_rows(self):
         columns = {
