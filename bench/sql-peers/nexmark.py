@@ -4,9 +4,8 @@
     dist/sql-peers/bin/python bench/sql-peers/nexmark.py bin/rainstorm [QUERY...] [--events 5000000] [--rounds 1]
 
 The two take turns, and their results must be equal. RainStorm's time is that of the whole command. Flink's is that of
-the job alone, in a JVM that has already run the same query on a small input. Startup is then left out on both sides,
-by subtracting the least time that each takes for a tiny input. Where results change, Flink writes a changelog, in
-mini-batches, and RainStorm writes only the final rows.
+the job alone, in a JVM that has already run the same query on a small input. Where results change, Flink
+writes a changelog, in mini-batches, and RainStorm writes only the final rows.
 """
 
 from __future__ import annotations
@@ -26,8 +25,6 @@ from inputs import HOME, ROOT, cached, nexmark
 
 SCRIPTS = Path(__file__).resolve().parent / 'flink'
 WARM_UP_EVENTS = 50_000
-TINY_EVENTS = 5_000
-TINY_ROUNDS = 2
 MINI_BATCHES = """SET 'table.exec.mini-batch.enabled' = 'true';
 SET 'table.exec.mini-batch.allow-latency' = '2s';
 SET 'table.exec.mini-batch.size' = '50000';"""
@@ -74,7 +71,7 @@ def digest(query: str, files: str, is_changelog: bool = False) -> str:
     else:
         rows = f'SELECT hash(t) AS h, 1 AS w FROM {source} AS t'
     ((count, total),) = duckdb.execute(f'SELECT sum(w), sum(h::HUGEINT * w) FROM ({rows})').fetchall()
-    return f'{count or 0:,} rows, {(total or 0) % 16**12:012x}'
+    return f'{count:,} rows, {total % 16**12:012x}'
 
 
 def run_rainstorm(executable: str, query: str, data: Path) -> tuple[Run, float]:
@@ -115,9 +112,6 @@ def run_flink(jvm: subprocess.Popen[str], query: str, data: Path, parallelism: i
 def compare(options: argparse.Namespace, jvm: subprocess.Popen[str], query: str) -> None:
     data, parallelism = nexmark(options.events), options.parallelism or QUERIES[query][1]
     run_flink(jvm, query, nexmark(WARM_UP_EVENTS), parallelism)
-    tiny = nexmark(TINY_EVENTS)
-    our_start = min(run_rainstorm(options.executable, query, tiny)[0][0] for _ in range(TINY_ROUNDS))
-    their_start = min(run_flink(jvm, query, tiny, parallelism)[0] for _ in range(TINY_ROUNDS))
     rounds = [
         (*run_rainstorm(options.executable, query, data), run_flink(jvm, query, data, parallelism))
         for _ in range(options.rounds)
@@ -125,13 +119,10 @@ def compare(options: argparse.Namespace, jvm: subprocess.Popen[str], query: str)
     ours, processor, theirs = zip(*rounds)
     if len({result for _, result in ours + theirs}) > 1:
         raise SystemExit(f'{query}: the results differ: RainStorm {ours}, Flink {theirs}')
-    our_times = [wall - our_start for wall, _ in ours]
-    their_times = [wall - their_start for wall, _ in theirs]
-    speed = median(peer / own for own, peer in zip(our_times, their_times))
     print(
-        f'{query}  RainStorm {median(our_times):6.2f} + {our_start:.2f} s ({median(processor):5.2f} s CPU)'
-        f'  Flink x {parallelism} {median(their_times):6.2f} + {their_start:.2f} s'
-        f'  {speed:5.2f} times as fast  {ours[0][1]}',
+        f'{query}  RainStorm {median(wall for wall, _ in ours):6.2f} s ({median(processor):5.2f} s CPU)'
+        f'  Flink x {parallelism} {median(wall for wall, _ in theirs):6.2f} s'
+        f'  {median(b[0] / a[0] for a, b in zip(ours, theirs)):5.2f} times as fast  {ours[0][1]}',
         flush=True,
     )
 
