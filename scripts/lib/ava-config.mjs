@@ -59,6 +59,6 @@ async function record(events, path) {
 
 /** What the tally needs of an event. */
 function outline(event) {
-  const { type, testFile, title, skip, todo, knownFailing, duration } = event;
-  return { type, testFile, title, skip, todo, knownFailing, duration };
+  const { type, testFile, title, skip, todo, knownFailing, duration, err } = event;
+  return { type, testFile, title, skip, todo, knownFailing, duration, message: err?.message };
 }

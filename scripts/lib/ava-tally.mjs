@@ -26,6 +26,8 @@ const troubles = {
   interrupt: 'interrupted',
 };
 
+const MESSAGE_CHARS_MAX = 500;
+
 /** How test/helpers/skip.ts puts the reason into the title. */
 const SKIPPED = /^(.*?) \(skipped: (.*)\)$/s;
 
@@ -59,7 +61,7 @@ export function tallyOf(events, ended, expected = []) {
       missing.delete(file);
       unselected.delete(name);
       if (event.skip || event.todo) skips.push(skipOf(name));
-      else waiting.set(name, true);
+      else waiting.set(name, name);
     } else if (event.type === 'test-passed' && event.knownFailing) {
       waiting.delete(name);
       skips.push({ name, reason: 'marked with test.failing' });
@@ -69,6 +71,7 @@ export function tallyOf(events, ended, expected = []) {
       countIn(folders, file);
     } else if (event.type === 'test-failed') {
       countIn(folders, file);
+      if (event.message) waiting.set(name, `${name}: ${excerpt(event.message)}`);
     } else if (event.type in troubles) {
       failures.push(`${processOf(event, events)}: ${troubles[event.type]}`);
     }
@@ -76,10 +79,18 @@ export function tallyOf(events, ended, expected = []) {
   for (const [name, file] of unselected) {
     if (!missing.has(file)) skips.push({ name, reason: 'excluded by test.only' });
   }
-  failures.push(...waiting.keys(), ...[...missing].map((file) => `${file}: none of its tests ran`));
+  failures.push(
+    ...waiting.values(),
+    ...[...missing].map((file) => `${file}: none of its tests ran`),
+  );
   failures.push(...contradictions(events, ended, passed + skips.length, failures.length));
   const parts = [...folders].sort().map(([folder, count]) => `${folder} ${count}`);
   return { passed, failed: failures.length, failures, skips, summary: parts.join(', ') || 'none' };
+}
+
+/** A CI service may show only the last lines of a run. A message is often a job's stderr, which ends with the cause. */
+function excerpt(message) {
+  return message.trim().replaceAll(/\s+/g, ' ').slice(-MESSAGE_CHARS_MAX);
 }
 
 /** The summary counts the tests that ran, by their folder. */

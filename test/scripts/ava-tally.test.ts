@@ -28,6 +28,13 @@ test('a failed test is counted once and named', (t) => {
   t.deepEqual(tally.failures, ['test/wire/a.test.ts › two']);
 });
 
+test('a failure has the end of its message', (t) => {
+  const message = `${'progress\n'.repeat(100)}the cause\n`;
+  const { failures } = tallyOf([selected('one'), { ...failed('one'), message }, end], bad);
+  t.regex(failures[0], /^test\/wire\/a\.test\.ts › one: .{490,500}$/);
+  t.true(failures[0].endsWith('progress the cause'));
+});
+
 test('a test that never ended is a failure, also when ava says nothing', (t) => {
   t.is(tallyOf([selected('one'), selected('two'), passed('one'), end], fine).failed, 1);
 });
