@@ -31,8 +31,8 @@ testSink(
   'a created PostgreSQL column that a view uses rejects a value that it would change',
   async (t, db) => {
     const writer = await (await db.submit('kinds'))();
-    await writer.append('{"n":1,"b":true,"s":"x","j":{"a":1},"later":null,"viewed":null}');
-    await db.sql('CREATE VIEW of_kinds AS SELECT n, b, viewed FROM kinds');
+    await writer.append('{"n":1,"b":true,"s":"x","j":{"a":1},"later":null}');
+    await db.sql('CREATE VIEW of_kinds AS SELECT n, b FROM kinds');
     const bad = [
       '{"n":"007"}',
       '{"b":1}',
@@ -40,17 +40,32 @@ testSink(
       '{"xmin":1}',
       `{"${'a'.repeat(64)}":1}`,
     ];
-    const good = '{"n":"1.50","s":12,"j":"text","later":false,"viewed":5}';
+    const good = '{"n":"1.50","s":12,"j":"text","later":false}';
     t.deepEqual(Object.keys(await writer.deliver(...bad, good)), bad);
     t.deepEqual(await db.sql('SELECT * FROM kinds ORDER BY n'), [
-      '1|t|x|{"a": 1}|NULL|NULL',
-      '1.50|NULL|12|"text"|f|5',
+      '1|t|x|{"a": 1}|NULL',
+      '1.50|NULL|12|"text"|f',
     ]);
-    const types =
-      'SELECT pg_typeof(n), pg_typeof(j), pg_typeof(later), pg_typeof(viewed) FROM kinds LIMIT 1';
-    t.deepEqual(await db.sql(types), ['numeric|jsonb|boolean|text']);
+    const types = 'SELECT pg_typeof(n), pg_typeof(j), pg_typeof(later) FROM kinds LIMIT 1';
+    t.deepEqual(await db.sql(types), ['numeric|jsonb|boolean']);
   },
 );
+
+testSink('an empty column that a view uses takes no number as text unasked', async (t, db) => {
+  const open = await db.submit('awaited');
+  const writer = await open();
+  await writer.append('{"id":1,"indexed":null,"dropped":null,"kept":null}');
+  await db.sql(`CREATE INDEX ON awaited (indexed);
+    CREATE VIEW of_dropped AS SELECT dropped FROM awaited; CREATE VIEW of_kept AS SELECT kept FROM awaited`);
+  const row = '{"id":2,"indexed":10,"dropped":10,"kept":10}';
+  const message =
+    /'dropped' must become numeric, but the view of_dropped uses it; drop that, or remove/;
+  await t.throwsAsync(writer.append(row), { message });
+  await db.sql('DROP VIEW of_dropped; COMMENT ON COLUMN awaited.kept IS NULL');
+  await (await open(2)).append(row);
+  const types = 'SELECT pg_typeof(indexed), pg_typeof(dropped), pg_typeof(kept) FROM awaited';
+  t.deepEqual(await db.sql(`${types} WHERE id = 2`), ['numeric|numeric|text']);
+});
 
 testSink(
   'existing PostgreSQL columns convert values alike for inserts and upserts',

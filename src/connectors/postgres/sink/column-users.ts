@@ -11,21 +11,17 @@ import { quoteName } from '../../sql/statements.ts';
 import { holds, rowsSatisfy } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 
-/** False if another client has filled the column, or a view or an index uses it. Lock the table first. */
-export async function canChangeType(
+/** Whether another client has filled a column in which the sink has stored only nulls. Lock the table first. */
+export async function isFilled(
   connection: Connection,
   table: string,
   name: string,
 ): Promise<boolean> {
   await connection.query('SET LOCAL statement_timeout = 0');
   const hasValues = `EXISTS (SELECT FROM ${table} WHERE ${quoteName(name)} IS NOT NULL)`;
-  const hasUsers = `EXISTS (SELECT FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
-    WHERE refobjid = $1::regclass AND attname = $2)`;
-  const isUsed =
-    (await rowsSatisfy(connection, hasValues)) ||
-    (await holds(connection, hasUsers, [table, name]));
+  const isFound = await rowsSatisfy(connection, hasValues);
   await connection.query('SET LOCAL statement_timeout TO DEFAULT');
-  return !isUsed;
+  return isFound;
 }
 
 /** Whether anything but a key or a plain index uses the column, such as a view, a foreign key or an expression. */
@@ -76,10 +72,11 @@ export async function usedByView(
   connection: Connection,
   table: string,
   column: string,
-  type: string,
+  { type, mayStayText = false }: { readonly type: string; readonly mayStayText?: boolean },
 ): Promise<Error> {
-  const user = await userOfColumn(connection, table, column);
+  const user = (await userOfColumn(connection, table, column)) ?? 'a constraint or an index';
+  const alternative = mayStayText ? ", or remove the column's comment to keep it as text" : '';
   return new TableObstacle(
-    `the column '${column}' must become ${type}, but ${user} uses it; drop that`,
+    `the column '${column}' must become ${type}, but ${user} uses it; drop that${alternative}`,
   );
 }

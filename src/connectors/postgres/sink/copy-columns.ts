@@ -38,7 +38,7 @@ export async function takeTypes(
     await lock(known?.name);
     if (known !== undefined && (await hasViewOn(connection, table, name))) {
       if (differsOnlyInSize(known.sqlType, type)) continue;
-      throw await usedByView(connection, table, name, type);
+      throw await usedByView(connection, table, name, { type });
     }
     await checkTypeName(connection, type);
     const typed = copied.sqlType === undefined && copied.type ? columnComment(copied.type) : null;

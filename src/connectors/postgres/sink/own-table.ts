@@ -13,7 +13,7 @@ import { quoteTable, type TableName } from '../client/address.ts';
 import { describeTable, holds, type TableColumn, type TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { type ColumnChange, changesFor, isRespelledKey, type Widening } from './column-changes.ts';
-import { canChangeType, hasViewOn, isReliedOn, usedByView } from './column-users.ts';
+import { hasViewOn, isFilled, isReliedOn, usedByView } from './column-users.ts';
 import { differsOnlyInSize } from './limited-types.ts';
 import { columnComment, createdType, fits, sqlType, UNTYPED_MARK } from './sink-types.ts';
 import { BEGIN } from './write-transaction.ts';
@@ -130,8 +130,10 @@ async function applyChange(
     return alter(`ALTER TABLE ${table} ADD COLUMN ${column} ${newType}; ${setMark}`);
   }
   if (kind === 'retype') {
-    const staysText = isOnlyComment || !(await canChangeType(connection, table, name));
+    const staysText = isOnlyComment || (await isFilled(connection, table, name));
     if (staysText) return alter(commentOnColumn(table, name, plainMark), before);
+    if (await isReliedOn(connection, table, name))
+      throw await usedByView(connection, table, name, { type: newType, mayStayText: true });
     return alter(`${typeChange(table, before, newType)}; ${setMark}`, before);
   }
   // Rather than fail at what the user has built on the column, a sink that can leaves out a stray value.
@@ -140,7 +142,7 @@ async function applyChange(
   // PostgreSQL cannot change the type of a column that a view uses.
   if (await hasViewOn(connection, table, name)) {
     const mustWiden = target.hasSourceColumns || wouldChange(before, rows);
-    if (mustWiden) throw await usedByView(connection, table, name, newType);
+    if (mustWiden) throw await usedByView(connection, table, name, { type: newType });
     return;
   }
   const losesKeys =
