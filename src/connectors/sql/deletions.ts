@@ -43,6 +43,8 @@ export class Deletions {
   readonly #isExact: boolean;
   readonly #copies: NewCopies;
   readonly #written: WrittenColumns;
+  /** The columns that have been reset, and would be the user's if no job had written them. */
+  readonly #reset = new Set<string>();
   #hasPending = false;
   /** The columns that a row has lacked while they counted as the user's. Null unless the table has kept its rows for a new copy. */
   #leftAlone: Set<string> | null = null;
@@ -102,9 +104,12 @@ export class Deletions {
     for (const column of this.#table.optionalColumns) {
       const lacking = rows.filter((row) => !column.isIn(row));
       if (lacking.length === 0) continue;
-      if (this.#mayBeOfUser(column) && !this.#written.has(column.name))
+      if (this.#mayBeOfUser(column) && !this.#written.has(column.name)) {
         this.#leftAlone.add(column.name);
-      else await this.#table.pending.reset(lacking, column.name);
+        continue;
+      }
+      if (this.#mayBeOfUser(column)) this.#reset.add(column.name);
+      await this.#table.pending.reset(lacking, column.name);
     }
   }
 
@@ -154,7 +159,7 @@ export class Deletions {
       throw new BeginAgain();
     }
     if (this.#hasPending) await this.#yielding(() => this.#table.pending.apply());
-    await this.#written.store();
+    await this.#written.store(this.#reset);
   }
 
   /** Any other column is the job's, whether or not a row has had it. A load replaces whole rows. */

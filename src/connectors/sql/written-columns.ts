@@ -1,23 +1,28 @@
 /**
  * Tells the columns of a table that jobs write from those that belong to the user.
  *
- * A new copy must reset a column in each row that lacks its field, even if all of them do, and even if only the job
- * before `--restart` has written it. So the progress table lists the columns that have been written since the last new
- * copy began.
+ * A new copy must reset a column in each row that lacks its field, even if all of them do. So the progress table lists the
+ * columns that have been written since the last new copy began.
+ *
+ * If only the job before `--restart` has written one, its values may be outdated, or the user may have taken it over. So
+ * the new job fails, and asks.
  *
  * Each job name has its own row, `columns of TABLE by NAME`. A column that a job of another name has written may be the
  * user's by now, or still be written by that job.
  */
 import { ownsRows, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
+import { failed } from '../external/errors.ts';
 import type { SqlTable } from './sql-table.ts';
 
-type Context = Pick<ConnectorContext<unknown, SinkSpec>, 'jobName' | 'spec'>;
+type Context = ConnectorContext<unknown, SinkSpec>;
 
 export class WrittenColumns {
+  readonly #context: Context;
   readonly #table: SqlTable;
   readonly #row: string;
-  readonly #ownsRows: boolean;
+  /** The current transaction is the job's first. */
+  #isFirst = false;
   /** As of the last commit; null until the first transaction. */
   #stored: ReadonlySet<string> | null = null;
   /** What the current transaction has stored; null if nothing. */
@@ -27,18 +32,19 @@ export class WrittenColumns {
   /** The columns since the last truncation in the current transaction; null if it has none. */
   #copied: Set<string> | null = null;
 
-  constructor({ jobName, spec }: Context, table: SqlTable) {
+  constructor(context: Context, table: SqlTable) {
+    this.#context = context;
     this.#table = table;
-    this.#row = `columns of ${table.id} by ${jobName}`;
-    this.#ownsRows = ownsRows(spec);
+    this.#row = `columns of ${table.id} by ${context.jobName}`;
   }
 
   /** Call it at the start of each transaction. The job before may write until the first one commits. */
   async begin({ isFirst }: { readonly isFirst: boolean }): Promise<void> {
+    this.#isFirst = isFirst;
     this.#copied = null;
     this.#pending = null;
     if (this.#stored === null || isFirst) this.#stored = await this.#read();
-    const isInherited = isFirst && this.#ownsRows && this.#stored.size > 0;
+    const isInherited = isFirst && ownsRows(this.#context.spec) && this.#stored.size > 0;
     // The user may have created the table again, and given its columns another purpose.
     if (isInherited && !(await this.#hasRows())) this.beginCopy();
   }
@@ -62,8 +68,10 @@ export class WrittenColumns {
     this.#copied?.add(name);
   }
 
-  /** Call it before each commit. */
-  async store(): Promise<void> {
+  /** Call it before each commit. @param reset the columns that a new copy has reset, although they may be the user's */
+  async store(reset: ReadonlySet<string>): Promise<void> {
+    const [abandoned] = this.#isFirst ? reset.difference(this.#copied ?? new Set()) : [];
+    if (abandoned !== undefined) throw await this.#refusal(abandoned);
     if (this.#copied !== null) {
       await this.#write(this.#copied);
     } else if (this.#added.size > 0) {
@@ -75,6 +83,15 @@ export class WrittenColumns {
   committed(): void {
     this.#stored = this.#pending ?? this.#stored;
     this.#added.clear();
+  }
+
+  async #refusal(column: string): Promise<Error> {
+    await this.#table.query('ROLLBACK');
+    const forget = `DELETE FROM ${this.#table.progress} WHERE writer = '${this.#row.replaceAll("'", "''")}'`;
+    return failed(
+      this.#context,
+      `the previous job wrote the column '${column}', and no row of this one has it; to clear the column, write nulls to it; to keep its values, run ${forget}`,
+    );
   }
 
   async #hasRows(): Promise<boolean> {

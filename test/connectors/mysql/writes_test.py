@@ -122,18 +122,23 @@ class NewCopies(WritesCase):
         sink.number = sink.open()
         return sink
 
-    def test_a_new_job_resets_what_jobs_of_its_name_wrote_and_nothing_else(self):
+    def test_a_new_job_asks_about_a_column_that_only_jobs_of_its_name_wrote(self):
         self.sql('CREATE TABLE t (id INT PRIMARY KEY, a INT, b INT, other INT, own INT)')
         for name, field, is_maintained in (('old', 'a', True), ('new', 'b', False), ('rival', 'other', False)):
             sink = self.job(name)
             self.write(sink, [{'id': 1, field: 1}], is_maintained=is_maintained)
             sink.release()
         self.sql('UPDATE t SET own = 5')
+        self.write(self.job('new'), [{'id': 1}, {'id': 2, 'b': None}], truncates=True)
+        self.assertEqual(self.selected()[0], (1, 1, None, 1, 5))
+        self.sql('UPDATE t SET b = 6')
+        sink = self.job('new')
+        with self.assertRaisesRegex(ConnectorError, "the column 'b'") as refusal:
+            self.write(sink, [{'id': 1}], truncates=True)
+        sink.close()
+        self.sql(str(refusal.exception).partition(' run ')[2])
         self.write(self.job('new'), [{'id': 1}], truncates=True)
-        self.assertEqual(self.selected(), [(1, 1, None, 1, 5)])
-        self.sql('UPDATE t SET a = 6, b = 6')
-        self.write(self.job('new'), [{'id': 1}], truncates=True)
-        self.assertEqual(self.selected(), [(1, 6, 6, 1, 5)])
+        self.assertEqual(self.selected(), [(1, 1, 6, 1, 5)])
 
     def test_a_job_that_finds_the_table_empty_inherits_no_column(self):
         self.sql('CREATE TABLE t (id INT PRIMARY KEY, a INT)')

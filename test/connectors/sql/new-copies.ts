@@ -109,7 +109,7 @@ export function newCopyCases(dialect: Dialect): Record<string, Case> {
       t.deepEqual(await db.sql('SELECT * FROM lost'), ['1|mine now|mine']);
     },
 
-    async 'a new job resets what jobs of its name have written, and nothing else'(t, db) {
+    async 'a new job asks what to do with a column that only jobs of its name have written'(t, db) {
       await db.sql(
         'CREATE TABLE heir (id integer PRIMARY KEY, a text, b text, other text, own text)',
       );
@@ -123,14 +123,16 @@ export function newCopyCases(dialect: Dialect): Record<string, Case> {
         await writer.apply(put({ id: 1, [field]: jobName }));
       }
       await db.sql("UPDATE heir SET own = 'mine'");
-      const restart = async () => {
+      const restart = async (...rows: object[]) => {
         const writer = await (await db.submit('heir', MIRROR, 'new'))();
-        await writer.apply(TRUNCATION, put({ id: 1 }));
-        return db.sql('SELECT * FROM heir');
+        await writer.apply(TRUNCATION, ...rows.map(put));
+        return db.sql('SELECT * FROM heir WHERE id = 1');
       };
-      t.deepEqual(await restart(), ['1|old|NULL|rival|mine']);
-      await db.sql("UPDATE heir SET a = 'mine', b = 'mine'");
-      t.deepEqual(await restart(), ['1|mine|mine|rival|mine']);
+      t.deepEqual(await restart({ id: 1 }, { id: 2, b: null }), ['1|old|NULL|rival|mine']);
+      await db.sql("UPDATE heir SET b = 'mine'");
+      const { message } = await t.throwsAsync(restart({ id: 1 }), { message: /the column 'b'/ });
+      await db.sql(message.slice(message.indexOf('DELETE')));
+      t.deepEqual(await restart({ id: 1 }), ['1|old|mine|rival|mine']);
     },
 
     async 'a job that finds the table empty inherits no column'(t, db) {

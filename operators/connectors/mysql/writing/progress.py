@@ -92,6 +92,11 @@ class Progress:
         row = f'{self._columns_key()}, {text}, 0, 0, FALSE'
         self._session.run(f'INSERT INTO {self._table} VALUES ({row}) ON DUPLICATE KEY UPDATE job = {text}')
 
+    def forgetting_columns(self) -> str:
+        """The statement with which the user takes over the columns that jobs of this name have written."""
+        key = self._session.run(f'SELECT {self._columns_key()}')[0][0]
+        return f"DELETE FROM {self._table} WHERE writer = '{key}'"
+
     def has_table(self) -> bool:
         """Whether a batch has gone into the table. The first ones of a mirror may only delete rows."""
         return bool(self._session.run(f'SELECT 1 FROM {self._table} {self._own_row} AND has_table'))

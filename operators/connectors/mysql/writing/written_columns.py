@@ -3,6 +3,9 @@
 A new copy must reset a column of the job in each row that lacks its field, even if only a later part of the copy has
 that field, or none. So `prepare` collects the fields of all parts, and the progress table has those of earlier batches.
 
+If only the job before `--restart` has written a column, its values may be outdated, or the user may have taken it over.
+So the new job fails, and asks.
+
 Each job name has its own list. A column that a job of another name has written may be the user's by now, or still be
 written by that job.
 """
@@ -11,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from rainstorm.connectors import Batch
+from rainstorm.connectors import Batch, ConnectorError
 
 from ..catalog import Column
 from .progress import Progress
@@ -28,6 +31,7 @@ class WrittenColumns:
         self._stored: set[str] | None = None
         # The fields after the last truncation of the batch `_number`, if it has one.
         self._copied: set[str] | None = None
+        self._has_copied_rows = False
 
     def prepare(self, target: Target | None, batch: Batch) -> None:
         if batch.number == self._number:  # its transaction may have been rolled back
@@ -35,9 +39,10 @@ class WrittenColumns:
         else:
             self._number, self._copied = batch.number, None
         if batch.truncates:
-            self._copied = set()
+            self._copied, self._has_copied_rows = set(), False
         if self._copied is not None and target is not None:
             self._copied |= _among_fields(_tracked(target), batch)
+            self._has_copied_rows |= bool(batch.rows)
 
     def store(self, progress: Progress, target: Target, batch: Batch, has_rows: Callable[[], bool]) -> set[Column]:
         """Call it in the transaction, for each part. Returns the job's columns, which a truncation must reset."""
@@ -52,16 +57,23 @@ class WrittenColumns:
             after = set(self._copied or _among_fields(tracked, batch))
         else:
             after = before | _among_fields(tracked - before, batch)
+        # A load replaces whole rows.
+        unwritten = {
+            name
+            for name in tracked - after
+            if batch.is_maintained or target.details[target.columns[name].name].has_default
+        }
+        abandoned = unwritten & before if batch.number == 1 and batch.truncates and self._has_copied_rows else set()
+        if abandoned and has_rows():
+            raise ConnectorError(
+                f"the previous job wrote the column '{target.columns[min(abandoned)].name}', and no row of this one "
+                'has it; to clear the column, write nulls to it; to keep its values, '
+                f'run {progress.forgetting_columns()}'
+            )
         if after != before:
             progress.set_columns(after)
         self._stored = after
-        unwritten = tracked - before - after
-        # A load replaces whole rows.
-        return {
-            column
-            for name, column in target.columns.items()
-            if name not in unwritten or not (batch.is_maintained or target.details[column.name].has_default)
-        }
+        return {column for name, column in target.columns.items() if name not in unwritten - before}
 
 
 def _tracked(target: Target) -> set[str]:
