@@ -195,6 +195,7 @@ export {
   resolveInputLists,
 } from './sets/input-list.ts';
 export { InputNames } from './sets/input-names.ts';
+export { inheritKnownKeys, knownKeys } from './sets/known-keys.ts';
 export { findFiles, isEmptyLocalSet, listFiles, tableFiles } from './sets/list-files.ts';
 export { storedLogs, storeLogs } from './sets/log-list.ts';
 export { allLogsOf } from './sets/log-names.ts';

@@ -188,6 +188,7 @@ export {
   inputsFileName,
   jobOfFile,
   KEPT_UNTIL_FILE,
+  knownKeysFileName,
   leaseFileName,
   leftFileName,
   movedStatesFileName,

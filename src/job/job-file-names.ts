@@ -161,6 +161,11 @@ export function savepointFileName(job: string, which: string): string {
   return `jobs/${job}/savepoints/${which}`;
 }
 
+/** The keys that the JSON rows of its sources have had. */
+export function knownKeysFileName(job: string): string {
+  return `jobs/${job}/known-keys`;
+}
+
 /** The list of files that earlier runs of the job have read. */
 export function seenFileName(job: string): string {
   return `jobs/${job}/seen`;

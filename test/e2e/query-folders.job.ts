@@ -2,6 +2,7 @@
 import { renameSync, rmSync, utimesSync } from 'node:fs';
 import test from 'ava';
 import { withLaterColumns } from '../../src/job-compiler/resolve/folder-schemas.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { Place } from './helpers/place.ts';
 
 test.serial('the files of a CSV folder are united by name, with typed partitions', async (t) => {
@@ -182,7 +183,7 @@ test.serial(
     const place = new Place(t);
     const run = ['run', 'copy.sql', '--follow', '-o', 'out.jsonl'];
     place.write('in/1.csv', 'id,n\n1,5\n');
-    place.write('copy.sql', "SELECT id, n FROM 'in'");
+    place.write('copy.sql', "SELECT id, n FROM source('in', types := {n: 'BIGINT'})");
     const running = place.start(run);
     await place.untilLines(1, 'out.jsonl');
     place.write('in/2.csv', 'id,m\n2,7\n');
@@ -246,6 +247,26 @@ test.serial('a JSON key that a file has renamed is refused, but a sparse one is 
   }
 });
 
+test.serial(
+  'a scheduled load notices a renamed key after its earlier files are gone',
+  async (t) => {
+    const place = new Place(t);
+    const night = (text: string) => place.write('in/export.jsonl', text);
+    place.write('load.sql', "SELECT id, n FROM source('in', types := {n: 'BIGINT'})");
+    const load = ['run', 'load.sql', '-o', 'sqlite:shop.db/t?again=new-files', '--load-changed'];
+    night('{"id":1,"n":5}\n{"id":2,"n":6}\n');
+    await place.done(t, load);
+    rmSync(place.path('in/export.jsonl'));
+    place.write('in/one.jsonl', '{"id":3,"n":7}\n');
+    await place.done(t, load);
+    rmSync(place.path('in/one.jsonl'));
+    night('{"id":4,"m":8}\n{"id":5,"m":9}\n');
+    const { code, stderr } = await place.run(load);
+    t.is(code, 2, stderr);
+    t.regex(oneLine(stderr), /export\.jsonl has the key m where other files of its source have n/);
+  },
+);
+
 test.serial('a followed folder fails at a file that has renamed a member', async (t) => {
   const place = new Place(t);
   const arrive = (name: string, ...items: object[]): void => {
@@ -259,12 +280,13 @@ test.serial('a followed folder fails at a file that has renamed a member', async
   const run = ['run', 'copy.sql', '--follow', '-o', 'out.jsonl'];
   const running = place.start(run);
   await place.untilLines(2, 'out.jsonl');
-  arrive('2.jsonl', { key: 3, n: 7 }, { key: 4, n: 8 }); // the query does not read `id`
+  arrive('2.jsonl', { key: '3', n: 7 }, { key: '4', n: 8 }); // the query does not read `id`
   await place.untilLines(4, 'out.jsonl');
   rmSync(place.path('in/1.jsonl'));
-  arrive('3.jsonl', { key: 5, m: 9 }, { key: 6, m: 10 });
+  arrive('3.jsonl', { key: '5', m: 9 }, { key: '6', m: 10 });
   const renamed = /3\.jsonl has the key items\.m where other files of its source have items\.n/;
   t.regex((await running.ended).stderr, renamed);
+  rmSync(place.path('in/2.jsonl'));
   t.regex((await place.run(run)).stderr, renamed);
   query("source('in', optional := 'items.n')");
   const resumed = place.start(run);

@@ -6,7 +6,8 @@
  * One row cannot show that a key is always there, so each of the two groups needs a file with several.
  *
  * Any file of the one group then differs from any of the other in its first row. So each file is compared only with
- * one *reference*, and whole files are read only if that suggests a rename.
+ * one *reference*, and whole files are read only if that suggests a rename. The reference's keys are stored, and stand in
+ * for it once all earlier files are gone.
  */
 import { closingAfter, Fault, fault } from '../../core/index.ts';
 import {
@@ -49,11 +50,19 @@ export interface OpenFile {
   readonly source: SourceSpec;
 }
 
+export interface KnownKeys {
+  /** The first rows of a file that the job or an earlier run has read; null if there is none. */
+  read(): Promise<readonly RowKeys[] | null>;
+  store?(rows: readonly RowKeys[]): Promise<void>;
+}
+
 export interface KeyCheckOptions<File> {
   readonly spec: JobSpec;
   readonly index: number;
   /** Whether the job has yet to read its first file, which may then be the one that lacks a key. */
   readonly isAtStart: boolean;
+  /** Null if no file can arrive after the others are gone. */
+  readonly known: KnownKeys | null;
   open(file: File): Promise<SourceInput>;
 }
 
@@ -65,6 +74,9 @@ export class RenamedKeys<File extends Listed> {
   readonly #parents = new Set<string>();
   readonly #disproved = new Set<string>();
   #reference: Head<File> | null = null;
+  /** The stored first rows of an earlier file, if none was left to be the reference. */
+  #deleted: readonly RowKeys[] | null = null;
+  #hasStored = false;
 
   constructor(options: KeyCheckOptions<File>) {
     this.#options = options;
@@ -98,10 +110,11 @@ export class RenamedKeys<File extends Listed> {
     if (head.rows.length === 0) return false;
     this.#reference ??= await this.#findReference(head, files);
     const reference = this.#reference;
-    const pairs = [[reference, head]];
-    if (this.#options.isAtStart && !reference.file.isSeen) pairs.push([head, reference]);
+    const pairs: [readonly RowKeys[], Head<File>][] = [[reference.rows, head]];
+    if (this.#options.isAtStart && !reference.file.isSeen) pairs.push([head.rows, reference]);
+    if (this.#deleted !== null) pairs.push([this.#deleted, head]);
     for (const [having, lacking] of pairs) {
-      for (const rename of this.#suspects(having.rows[0], lacking.rows[0])) {
+      for (const rename of this.#suspects(having[0], lacking.rows[0])) {
         if (head.rows.length === 1) return false;
         if (await this.#holds(rename, this.#around(file, files))) {
           const key = this.#read.get(rename.key) ?? rename.key;
@@ -111,7 +124,14 @@ export class RenamedKeys<File extends Listed> {
         this.#disproved.add(JSON.stringify(rename));
       }
     }
+    await this.#store(reference.rows.length > 1 ? reference : head);
     return true;
+  }
+
+  async #store({ rows }: Head<File>): Promise<void> {
+    if (this.#hasStored || rows.length < 2) return;
+    await this.#options.known?.store?.(rows);
+    this.#hasStored = true;
   }
 
   async #findReference(head: Head<File>, files: readonly File[]): Promise<Head<File>> {
@@ -120,6 +140,7 @@ export class RenamedKeys<File extends Listed> {
       const earlier = await this.#headOf(file);
       if (earlier.rows.length > 0) return earlier;
     }
+    this.#deleted = (await this.#options.known?.read()) ?? null;
     return head;
   }
 
@@ -147,6 +168,7 @@ export class RenamedKeys<File extends Listed> {
   /** The first rows usually disprove a rename, so all files are tested for those before any is read whole. */
   async #holds({ key, other }: Rename, files: readonly File[]): Promise<boolean> {
     const heads = this.#reference === null ? [] : [this.#reference]; // its file may be gone
+    const deleted = this.#deleted ?? [];
     const fits = (row: RowKeys, first: RowKeys): boolean =>
       row.has(key) === first.has(key) && row.has(other) !== row.has(key);
     for (const file of files) {
@@ -155,7 +177,10 @@ export class RenamedKeys<File extends Listed> {
       heads.push(head);
     }
     const longer = heads.filter(({ rows }) => rows.length > 1);
-    if (new Set(longer.map(({ rows }) => rows[0].has(key))).size < 2) return false;
+    const groups = new Set(longer.map(({ rows }) => rows[0].has(key)));
+    if (deleted.length > 0 && deleted.every((row) => row.has(key) && !row.has(other)))
+      groups.add(true);
+    if (groups.size < 2) return false;
     for (const { file, rows } of longer) {
       let isUniform = fits(rows[1], rows[0]);
       await this.#readRows(file, SCAN_BYTES, (row) => {

@@ -8,6 +8,7 @@ import {
   type FileHeader,
   fileLocation,
   headerOf,
+  knownKeys,
   listFiles,
   missingColumn,
   openInput,
@@ -45,11 +46,12 @@ export async function checkFiles(job: SampledJob): Promise<void> {
 }
 
 async function checkKeys(job: SampledJob, index: number): Promise<void> {
-  const { spec, fs } = job;
+  const { id, spec, fs } = job;
   const keys = new RenamedKeys<{ readonly name: string; readonly isSeen?: boolean }>({
     spec,
     index,
     isAtStart: true,
+    known: { read: knownKeys(fs, id, spec.sources[index].file).read },
     open: ({ name }) => openInput(fileLocation(spec, name), fs),
   });
   if (!keys.applies) return;

@@ -2,10 +2,10 @@
  * Prepares an incremental load: a job whose sinks have `again: new-files`, so that each run reads only the
  * files that no earlier run of the same name has read.
  *
- * A run inherits a *history* from the run before it: the list of files read so far, and their dead
+ * A run inherits a *history* from the run before it: the list of files read so far, their JSON keys and their dead
  * letters. `earlier-state.ts` and `own-variables.ts` pass on its state.
  */
-import { SeenFiles, storeSeen } from '../../connectors/index.ts';
+import { inheritKnownKeys, SeenFiles, storeSeen } from '../../connectors/index.ts';
 import { fault, warning, warningLine } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -113,6 +113,7 @@ export async function inheritHistory(
 
   if (isIncremental || files.length > 0) await storeSeen(fs, id, files);
   const isRead = countsAsRead(loaded) || (isScheduled && (await isAcknowledged(fs, previous.id)));
+  if (isIncremental) await inheritKnownKeys(fs, id, previous.id);
   await inheritLetters(fs, id, { previous, withOwn: hasReadInput });
   await inheritState(fs, id, { previous, isRead: hasReadInput });
   await inheritVariables({ fs, known }, id, { previous, isRead: hasReadInput });

@@ -23,6 +23,7 @@ import {
   isStateful,
   isUpsert,
   type JobPlan,
+  knownKeysFileName,
   type NumberedLetter,
   pipedEndFileName,
   pipedInputFileName,
@@ -263,6 +264,7 @@ export async function copyInputs(fs: FileSystem, { id, spec }: JobPlan, to: stri
   const named = [inputsFileName, pipedInputFileName, pipedEndFileName];
   const names = (job: string): string[] => [
     seenFileName(job),
+    knownKeysFileName(job),
     earlierLettersFileName(job),
     earlierStateFileName(job),
     writtenFileName(job),
