@@ -8,6 +8,7 @@ import {
   AnswerScanner,
   EMIT_BYTES,
   FILTER_BYTES,
+  type LineOrigins,
   newlineFrom,
   type TextForm,
 } from '../tuples/index.ts';
@@ -59,6 +60,8 @@ export interface GivenAnswers {
   readonly form?: TextForm;
   /** from the `AnswerScanner` that cut them; without these they are scanned here */
   readonly lineLengths?: Uint32Array | undefined;
+  /** in the form `values`; without these, the lines are attributed as in the form `records` */
+  readonly origins?: LineOrigins | undefined;
 }
 
 /**
@@ -70,9 +73,12 @@ export function parseAnswers({
   count,
   form,
   lineLengths,
+  origins,
 }: GivenAnswers): BadAnswer | null {
-  if (form === 'records') {
-    readRecords(bytesOf(answers), count);
+  if (form === 'records' || form === 'values') {
+    readLines(bytesOf(answers));
+    if (origins === undefined) spreadOver(count);
+    else attribute(origins.inputs, count);
     return null;
   }
   const lengths = lineLengths ?? scan(answers, count);
@@ -125,13 +131,9 @@ function readPairs(lengths: Uint32Array): number {
   return answer;
 }
 
-/**
- * Each line is an output. Nothing says which input it belongs to, so the inputs have one each and the last
- * one has the others, as steps of a fan-out: ids stay different.
- */
-function readRecords({ bytes, view }: Bytes, count: number): void {
+/** Each line is an output, and its own key. */
+function readLines({ bytes, view }: Bytes): void {
   const size = bytes.length;
-  const last = Math.max(0, count - 1);
   const c = columns;
   c.count = 0;
   for (let line = 0; line < size;) {
@@ -140,12 +142,38 @@ function readRecords({ bytes, view }: Bytes, count: number): void {
     c.reserveOne();
     c.keyAt[c.count] = c.valueAt[c.count] = line;
     c.keyEnd[c.count] = c.valueEnd[c.count] = newline;
-    c.answer[c.count] = Math.min(c.count, last);
-    c.step[c.count] = NO_STEP;
     c.count += 1;
     line = newline + 1;
   }
+}
+
+/**
+ * Nothing says which input an output belongs to, so the inputs have one each and the last one has the others, as steps
+ * of a fan-out: ids stay different.
+ */
+function spreadOver(count: number): void {
+  const last = Math.max(0, count - 1);
+  const c = columns;
+  for (let i = 0; i < c.count; i++) c.answer[i] = Math.min(i, last);
+  c.step.fill(NO_STEP, 0, c.count);
   c.filtered = Math.max(0, count - c.count);
   if (c.count <= count) return;
   for (let i = last; i < c.count; i++) c.step[i] = i - last;
+}
+
+/** Gives output `i` to `inputs[i]`. Several outputs of one input are the steps of a fan-out. */
+function attribute(inputs: Uint32Array, count: number): void {
+  const c = columns;
+  assert(inputs.length === c.count, 'every output has its input');
+  c.answer.set(inputs);
+  c.filtered = count;
+  for (let i = 0; i < c.count; i++) {
+    if (i > 0 && inputs[i] === inputs[i - 1]) {
+      if (c.step[i - 1] === NO_STEP) c.step[i - 1] = 0;
+      c.step[i] = c.step[i - 1] + 1;
+    } else {
+      c.step[i] = NO_STEP;
+      c.filtered -= 1;
+    }
+  }
 }

@@ -19,12 +19,13 @@ import {
 import { columns, type GivenAnswers, NO_STEP, parseAnswers } from './answers.ts';
 import type { BlockWriter, RoutedBlock } from './block-writer.ts';
 import { type Bytes, bytesOf } from './growable.ts';
+import { withInputKeys } from './input-keys.ts';
 import { KeyFields } from './key-fields.ts';
 import { partitioner, type StageRoutes, type TupleRoutes } from './partitioner.ts';
 import { SelectionCursor, type TupleSelection } from './tuple-selection.ts';
 
 export interface CommitArgs extends GivenAnswers, TupleSelection, TupleRoutes {
-  /** the input block, for the ids */
+  /** the input block, for the ids and the keys that outputs keep */
   readonly block: Uint8Array;
 }
 
@@ -61,10 +62,11 @@ export interface Committed {
  */
 export function commit(args: CommitArgs): Committed | AnswerFault {
   const input = decodeBlock(args.block);
-  const answers = bytesOf(args.answers);
   const bad = parseAnswers(args);
   if (bad !== null) return answerFault(args, bad.answer, bad.line);
   const stages = [args, ...(args.also ?? [])];
+  const needsKeys = stages.some(({ keyBy = [] }) => keyBy.length === 0);
+  const answers = needsKeys ? withInputKeys(args, args.block) : bytesOf(args.answers);
   partitioner.begin(stages);
   const missing: number[] = [];
   let consumers = 0;

@@ -42,7 +42,7 @@ export function dedup({ blocks, form }: DedupArgs): Deduplicated {
 /** Bytes that `dedup` has to read. None if the operator can take a text or binary block as it is. */
 export function dedupBytes({ blocks, form }: DedupArgs): number {
   const first = withoutNotice(blocks[0].bytes);
-  const isReady = form === 'records' && (first[0] === TEXT_BLOCK_HEAD || isBinaryBlock(first));
+  const isReady = form !== 'pairs' && (first[0] === TEXT_BLOCK_HEAD || isBinaryBlock(first));
   if (isReady && isOneWholeBlock(blocks)) return 0;
   return blocks.reduce((sum, { bytes }) => sum + bytes.length, 0);
 }

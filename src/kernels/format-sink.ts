@@ -28,6 +28,7 @@ import { appendCsv } from './csv-field.ts';
 import { encodingIn, resultsIn } from './encodings.ts';
 import { mayHaveFormula, RecordFormulas, runsAsFormula } from './formulas.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
+import { withInputKeys } from './input-keys.ts';
 import { findMember } from './json-member.ts';
 import { appendJsonString } from './json-string.ts';
 import { KeyFields } from './key-fields.ts';
@@ -37,6 +38,8 @@ import { absentColumns, UntypedValues } from './result-columns.ts';
 import type { TupleSelection } from './tuple-selection.ts';
 
 export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
+  /** The input block, if the outputs keep the keys of their inputs. */
+  readonly block?: Uint8Array;
   readonly format: SinkFormat;
   /** of records, which are JSON objects; none: they stay as they are */
   readonly columns?: readonly string[];
@@ -131,9 +134,12 @@ export function formatSink(args: FormatSinkArgs): SinkLines | AnswerFault {
 }
 
 function formatAnswers(args: FormatSinkArgs): SinkLines | AnswerFault {
-  const answers = bytesOf(args.answers);
   const bad = parseAnswers(args);
   if (bad !== null) return answerFault(args, bad.answer, bad.line);
+  const answers =
+    args.origins?.keepsKeys === true && readsKeys(args)
+      ? withInputKeys(args, present(args.block, 'the block with the keys'))
+      : bytesOf(args.answers);
   const { log = 'plain', controls = false } = args;
   const hasMarks = (controls || log === 'controlled') && answers.bytes.includes(MARK);
   const hasFields = fieldsTest(args, answers);
@@ -158,13 +164,20 @@ function formatAnswers(args: FormatSinkArgs): SinkLines | AnswerFault {
 
 /** Whether the log gets each result as it is. */
 function keepsLines({ form, log, format }: FormatSinkArgs): boolean {
-  return form === 'records' && log !== 'keyed' && PLAIN.has(format);
+  if (log === 'keyed') return false;
+  return form === 'records' ? PLAIN.has(format) : form === 'values' && !layouts[format].hasKey;
+}
+
+/** Whether the key of a result is written, or checked for a formula. */
+function readsKeys({ format, log, formulaColumns }: FormatSinkArgs): boolean {
+  return layouts[format].hasKey || log === 'keyed' || formulaColumns !== undefined;
 }
 
 /** Whether answer `i` has the fields that a row needs; null if none are needed. */
 function fieldsTest(args: FormatSinkArgs, { bytes }: Bytes): ((i: number) => boolean) | null {
   if (args.objectsOnly !== true) return null;
-  const firstRow = args.log === 'keyed' ? bytes.length : firstRowIn(bytes);
+  const mayHaveRows = args.form === 'records' && args.log !== 'keyed';
+  const firstRow = mayHaveRows ? firstRowIn(bytes) : bytes.length;
   const { valueAt, valueEnd } = columns;
   return (i) =>
     bytes[valueAt[i]] === OPEN_OBJECT

@@ -9,6 +9,7 @@
  *
  * In the form `records` the text is each value with a LF behind it, whatever the value holds. A block of text
  * is that already, and the result is a view of it. A binary block gives its messages instead, and a row block its columns.
+ * The form `values` has the same text, but leaves out a tuple with a newline too.
  */
 import { assert, fault, spareBytes } from '../core/index.ts';
 import {
@@ -57,19 +58,20 @@ const [VALUE_BEGIN, VALUE_END] = new Int32Array(Uint8Array.from(Buffer.from('\nv
  */
 export function ingest(args: IngestArgs): IngestResult {
   if (isBinaryBlock(args.block)) return messagesOf(args);
+  const { form = 'pairs' } = args;
   const block = decodeBlock(args.block);
   const until = Math.min(args.until ?? block.count, block.count);
-  if (block instanceof RowBlock && args.form === 'records') return columnsOf(block, args);
+  if (block instanceof RowBlock && form === 'records') return columnsOf(block, args);
   if (block instanceof TextBlock && isWhole(args) && until === block.count) {
-    const text = args.form === 'records' ? (block.text as Uint8Array<ArrayBuffer>) : pairsOf(block);
+    const text = textOf(block, form);
     if (text !== null) return { text, count: block.count, unspeakable: [] };
   }
   const unspeakable: number[] = [];
   const cursor = new SelectionCursor(args);
   const keys = bytesOf(block.keys);
   const values = bytesOf(block.values);
-  const hasKeys = args.form !== 'records';
-  const clean = !hasKeys || isSpeakable(block);
+  const hasKeys = form === 'pairs';
+  const clean = form === 'records' || isSpeakable(block);
   const room = block.count * FRAME_BYTES + block.keys.length + block.values.length;
   const text = spareBytes.take(room);
   const to = bytesOf(text);
@@ -128,10 +130,14 @@ function isWhole({ skip, dead = [] }: IngestArgs): boolean {
   return skip === 0 && dead.length === 0;
 }
 
-/** The pairs of a text block, without making its columns. Null if its keys have a newline. */
-function pairsOf({ count, text, firstKey }: TextBlock): Uint8Array<ArrayBuffer> | null {
+/** The text for all of a text block, without making its columns. Null if its keys have a newline that `form` forbids. */
+function textOf(block: TextBlock, form: TextForm): Uint8Array<ArrayBuffer> | null {
+  if (form !== 'records' && block.firstKey.prefix.includes(LF)) return null;
+  return form === 'pairs' ? pairsOf(block) : (block.text as Uint8Array<ArrayBuffer>);
+}
+
+function pairsOf({ count, text, firstKey }: TextBlock): Uint8Array<ArrayBuffer> {
   const { prefix, number } = firstKey;
-  if (prefix.includes(LF)) return null;
   const keyBytes = prefix.length + String(number + count).length;
   const pairs = spareBytes.take(count * (FRAME_BYTES + keyBytes) + text.length);
   const key = new LineKey(Buffer.concat([Buffer.from('key: '), prefix]), number);

@@ -56,7 +56,7 @@ export async function checkOperator(options: CheckOptions): Promise<CheckReport>
     await operator.start();
     for (const { key, value } of options.sample) {
       const pair = `key: ${key}\nvalue: ${value}\n`;
-      const text = Buffer.from(operator.form === 'records' ? `${value}\n` : pair);
+      const text = Buffer.from(operator.form === 'pairs' ? pair : `${value}\n`);
       const answer = await operator.submit({ text, count: 1 });
       if (answer.dead.length === 0) answered += 1;
       lines.push(`${key} = ${value}`, ...describe(answer, command));
@@ -86,14 +86,20 @@ function describe({ answers, dead }: BatchAnswer, command: OperatorCommand): str
 
 /** The tuples of some answers, a line each. A Unix filter writes lines, which are key and value in one. */
 function tuplesOf(answers: Uint8Array, { protocol }: OperatorCommand): string[] {
-  const text = Buffer.from(answers).toString('utf8').trimEnd().split('\n');
+  const written = Buffer.from(answers).toString('utf8');
+  if (protocol === 'text')
+    return written
+      .split('\n')
+      .slice(0, -1)
+      .map((line) => `  -> ${line}`);
+  const text = written.trimEnd().split('\n');
   if (protocol === 'batch') return text.filter((line) => line !== '').map((line) => `  -> ${line}`);
   const outputs: string[] = [];
   for (let at = 0; at < text.length; at++) {
     if (text[at] === 'filter' || text[at] === '') continue;
     const key = text[at + 1].slice('key: '.length);
     const value = text[at + 2].slice('value: '.length);
-    outputs.push(protocol === 'text' ? `  -> ${value}` : `  -> ${key} = ${value}`);
+    outputs.push(`  -> ${key} = ${value}`);
     at += 2;
   }
   return outputs;

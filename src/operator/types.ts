@@ -1,6 +1,6 @@
 import type { Clock, Fault, Logger, Random } from '../core/index.ts';
 import type { JobWarning, Resend, StageProtocol, StageTimes, StageType } from '../job/index.ts';
-import type { TextForm } from '../tuples/index.ts';
+import type { LineOrigins, TextForm } from '../tuples/index.ts';
 import type { PartOpening } from './batch/part-opening.ts';
 import type { RecordsFormat } from './batch/records.ts';
 import type { BatchTags, InputFeedback } from './batch-tags.ts';
@@ -97,6 +97,8 @@ export interface BatchAnswer {
   readonly answers: Uint8Array;
   /** See `ScannedAnswers`; only if they are known. */
   readonly lineLengths?: Uint32Array | undefined;
+  /** In the form `values`. */
+  readonly origins?: LineOrigins | undefined;
   readonly dead: readonly DeadInput[];
   readonly detached?: readonly DetachedFailure[];
   readonly feedback?: InputFeedback;

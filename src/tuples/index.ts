@@ -103,7 +103,7 @@ export {
   TextBlock,
   type TextBlockArgs,
 } from './text-block.ts';
-export type { TextForm } from './text-form.ts';
+export type { LineOrigins, TextForm } from './text-form.ts';
 export {
   FAN_STEP_BYTES_MAX,
   FILE_LINES_MAX,

@@ -42,3 +42,20 @@ test.serial('whoever sorts batches is told how to sort the whole input', async (
   const said = await place.done(t, place.job({ sources: ['in.txt'], stages: [sort] }));
   t.regex(said, /order runs sort on each batch of its input; use `type: aggregate`/);
 });
+
+test.serial('a line keeps its key through two filters, whatever fails before it', async (t) => {
+  const place = new Place(t);
+  place.write('in.txt', 'cat\nbad\ndog\nbig dog\nbig cat\n');
+  const script = "#!/bin/sh\nawk '/bad/ { exit 3 } !/^dog/'\n";
+  chmodSync(place.write('check.sh', script), 0o755);
+  const filters = [
+    { name: 'check', run: './check.sh' },
+    { name: 'pick', run: 'grep', args: ['big'] },
+  ].map((stage) => ({ ...stage, type: 'filter', protocol: 'text' }));
+  const sink = { file: 'out.txt', format: 'kv' };
+  await place.doneWithLetters(
+    t,
+    place.job({ name: 'keys', sources: ['in.txt'], stages: filters, sink }),
+  );
+  t.is(place.text(), 'in.txt:3: big dog\nin.txt:4: big cat\n');
+});

@@ -97,6 +97,12 @@ export function batchOf(values: readonly (string | Uint8Array)[], first = 0): In
   return { text: Buffer.concat(parts), count: values.length };
 }
 
+/** A batch for a Unix filter. */
+export function linesOf(values: readonly (string | Uint8Array)[]): InputBatch {
+  const lines = values.flatMap((value) => [Buffer.from(value), LF]);
+  return { text: Buffer.concat(lines), count: values.length };
+}
+
 const LF = Buffer.from('\n');
 
 /** What identity answers to `batchOf(values, first)`, `null` standing for `filter`. */

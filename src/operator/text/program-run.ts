@@ -11,6 +11,7 @@ import { type Exit, OperatorProcess } from '../operator-process.ts';
 import type { GroupsFile } from '../process-groups.ts';
 import { SilenceTimer } from '../silence-timer.ts';
 import type { OperatorCommand, TaskLogSink } from '../types.ts';
+import { bufferOf, wholeLines } from './lines.ts';
 
 /** Why a run fails whose output has no end (R4). */
 const OPEN = 'left a child process running that keeps its stdout open';
@@ -30,6 +31,7 @@ export interface Ended {
   readonly exit: Exit;
   /** 'exited with 2', 'did not respond within 30 s' */
   readonly how: string;
+  /** Its last line ends with a newline too. */
   readonly output: Buffer;
   /** The end of its stderr. */
   readonly trace: string;
@@ -62,7 +64,7 @@ export class ProgramRun {
           this.#progress();
           const how = this.#stopped ?? (this.#isWhole ? exit.how : OPEN);
           const trace = this.#process.stderr.all();
-          resolve({ exit, how, output: Buffer.concat(this.#output), trace });
+          resolve({ exit, how, output: wholeLines(Buffer.concat(this.#output)), trace });
         },
       },
     });
@@ -81,9 +83,9 @@ export class ProgramRun {
   }
 
   /** Gives it more input; resolves when it can take more, or has ended. */
-  async write(lines: Buffer): Promise<void> {
+  async write(lines: Uint8Array): Promise<void> {
     if (this.#process.hasEnded || lines.length === 0) return;
-    this.#process.write(lines);
+    this.#process.write(bufferOf(lines));
     while (!this.#process.canWrite && !this.#process.hasEnded) await this.#changed.promise;
   }
 

@@ -14,7 +14,6 @@
 import { type Fault, fault, isFault } from '../../core/index.ts';
 import { BLOCK_TUPLES_MAX } from '../../tuples/index.ts';
 import { operatorName } from '../command/resolve-operator.ts';
-import { lastOutputs } from '../lines/last-answer.ts';
 import { DEATHS_MAX, DeathRun } from '../poison-detector.ts';
 import { GroupsFile } from '../process-groups.ts';
 import { quoteTrace } from '../stderr-tail.ts';
@@ -28,13 +27,15 @@ import type {
   OperatorPoolOptions,
 } from '../types.ts';
 import {
+  bufferOf,
   cutBatch,
-  emitLines,
+  joinParts,
   keepInputs,
-  lineAt,
+  lastLines,
   lineNamedIn,
+  noLines,
+  type OutputLines,
   spreadLines,
-  valuesOf,
 } from './lines.ts';
 import { type Ended, ProgramRun } from './program-run.ts';
 import { isUsualExit } from './programs.ts';
@@ -62,16 +63,14 @@ interface Ticket extends InputBatch {
   readonly reject: (error: unknown) => void;
 }
 
-type Input = Buffer | AsyncIterable<InputBatch> | readonly InputBatch[];
+type Input = AsyncIterable<InputBatch> | readonly InputBatch[];
 
-interface BatchResult {
-  readonly answers: Buffer;
-  readonly lineLengths?: Uint32Array;
+interface BatchResult extends OutputLines {
   readonly dead: readonly DeadInput[];
 }
 
 export class TextOperator implements Operator {
-  readonly form = 'pairs';
+  readonly form = 'values';
   readonly firstTuples = BLOCK_TUPLES_MAX;
   readonly restartsPerBatch = true;
   readonly #options: OperatorPoolOptions;
@@ -128,7 +127,7 @@ export class TextOperator implements Operator {
     const isAggregate = this.#options.command.stage === 'aggregate';
     const answers = isAggregate ? await this.#runAggregate() : Buffer.alloc(0);
     await this.kill();
-    return { outputs: lastOutputs(answers), failed: [], sawAll: true };
+    return { outputs: lastLines(answers), failed: [], sawAll: true };
   }
 
   async kill(): Promise<void> {
@@ -184,17 +183,8 @@ export class TextOperator implements Operator {
 
   /** Null when the run failed: then each batch is run alone. */
   async #filterTogether(tickets: readonly Ticket[]): Promise<BatchResult[] | null> {
-    const lines = valuesOf(...tickets);
-    const ended = await this.#run(() => lines);
-    if (!this.#hasSucceeded(ended)) return null;
-    let next = 0;
-    const result = tickets.map((ticket) => {
-      const { next: end, ...kept } = keepInputs(ticket, ended.output, next);
-      next = end;
-      return { ...kept, dead: [] };
-    });
-    this.#expectEnd(ended.output, next);
-    return result;
+    const ended = await this.#run(() => tickets);
+    return this.#hasSucceeded(ended) ? this.#keptOf(tickets, ended.output) : null;
   }
 
   /**
@@ -203,13 +193,12 @@ export class TextOperator implements Operator {
    */
   async #runBatch(batch: InputBatch, place: number, isSuspect = false): Promise<BatchResult> {
     if (this.#options.command.stage === 'aggregate') {
-      const text = Buffer.from(batch.text);
-      if (this.#options.rebuild === undefined) this.#kept.push({ text, count: batch.count });
+      if (this.#options.rebuild === undefined)
+        this.#kept.push({ text: Buffer.from(batch.text), count: batch.count });
       // an aggregate runs only after the end of its input (T2)
-      return { answers: spreadLines(Buffer.alloc(0), batch.count), dead: [] };
+      return { ...noLines(), dead: [] };
     }
-    const lines = valuesOf(batch);
-    const ended = await this.#run(() => lines);
+    const ended = await this.#run(() => [batch]);
     if (this.#hasSucceeded(ended)) return this.#translate(batch, ended.output);
     if (batch.count > 1) return this.#runInParts(batch, place, ended);
     return isSuspect ? this.#markDead(batch, place, ended) : this.#runBatch(batch, place, true);
@@ -222,35 +211,38 @@ export class TextOperator implements Operator {
     const cuts = isNamed
       ? [Math.max(0, named - SUSPECT_LINES), named]
       : [Math.floor(batch.count / 2)];
-    const answers: Buffer[] = [];
+    const parts: (OutputLines & { readonly count: number })[] = [];
     const dead: DeadInput[] = [];
     let before = 0;
     for (const part of cutBatch(batch, cuts)) {
       const result = await this.#runBatch(part, place + before, true);
       const isNamedPart = isNamed && before === cuts[0];
       if (isNamedPart && result.dead.length === 0) this.#trustsLineNumbers = false;
-      answers.push(result.answers);
+      parts.push({ ...result, count: part.count });
       for (const each of result.dead) dead.push({ ...each, index: each.index + before });
       before += part.count;
     }
-    return { answers: Buffer.concat(answers), dead };
+    return { ...joinParts(parts), dead };
   }
 
   #translate(batch: InputBatch, output: Buffer): BatchResult {
-    if (this.#options.command.stage !== 'filter')
-      return { answers: spreadLines(output, batch.count), dead: [] };
-    const { next, ...kept } = keepInputs(batch, output, 0);
-    this.#expectEnd(output, next);
-    return { ...kept, dead: [] };
+    if (this.#options.command.stage === 'filter') return this.#keptOf([batch], output)[0];
+    return { ...spreadLines(output, batch.count), dead: [] };
   }
 
-  /** Fails a filter that has output left at offset `next`, since that matches none of its inputs. */
-  #expectEnd(output: Buffer, next: number): void {
-    const line = lineAt(output, next);
-    if (line === null) return;
+  /** Divides the output of a filter among its batches. A line that matches none of their inputs fails it. */
+  #keptOf(batches: readonly InputBatch[], output: Buffer): BatchResult[] {
+    const results: BatchResult[] = [];
+    let rest = output;
+    for (const batch of batches) {
+      const kept = keepInputs(batch, rest);
+      results.push({ ...kept, dead: [] });
+      rest = rest.subarray(kept.answers.length);
+    }
+    if (rest.length === 0) return results;
     const operator = operatorName(this.#options.command);
-    const shown = JSON.stringify(line.toString('utf8', 0, SHOWN_MAX));
-    throw fault('OPERATOR_CHANGES_LINES', { operator, line: shown });
+    const line = rest.toString('utf8', 0, Math.min(rest.indexOf('\n'), SHOWN_MAX));
+    throw fault('OPERATOR_CHANGES_LINES', { operator, line: JSON.stringify(line) });
   }
 
   #markDead(batch: InputBatch, place: number, { how, trace, exit }: Ended): BatchResult {
@@ -258,14 +250,14 @@ export class TextOperator implements Operator {
     const dead = { index: 0, reason, trace };
     this.#options.onEvent?.({ kind: 'dead-input', reason, trace });
     const first = this.#deaths.add(place, dead, () => {
-      const value = valuesOf(batch).toString('utf8', 0, SHOWN_MAX).trimEnd();
+      const value = bufferOf(batch.text).toString('utf8', 0, SHOWN_MAX).trimEnd();
       return `the line ${JSON.stringify(value)}`;
     });
     if (first !== null) {
       const operator = operatorName(this.#options.command);
       throw fault('OPERATOR_CRASHES_ALWAYS', { operator, ...first });
     }
-    return { answers: spreadLines(Buffer.alloc(0), 1), dead: [dead] };
+    return { ...noLines(), dead: [dead] };
   }
 
   #fail(error: Fault): void {
@@ -280,7 +272,7 @@ export class TextOperator implements Operator {
   async #runAggregate(): Promise<Buffer> {
     const { rebuild, command } = this.#options;
     const ended = await this.#run(() => rebuild?.() ?? this.#kept);
-    if (this.#hasSucceeded(ended)) return emitLines(ended.output);
+    if (this.#hasSucceeded(ended)) return ended.output;
     const { how } = ended;
     const trace = quoteTrace(ended.trace);
     const failure = fault('OPERATOR_TEXT_FAILED', { operator: operatorName(command), how, trace });
@@ -329,8 +321,7 @@ export class TextOperator implements Operator {
 
   async #feed(run: ProgramRun, input: Input): Promise<void> {
     try {
-      if (Buffer.isBuffer(input)) await run.write(input);
-      else for await (const batch of input) await run.write(valuesOf(batch));
+      for await (const { text } of input) await run.write(text);
       run.endInput();
     } catch (error) {
       run.kill();

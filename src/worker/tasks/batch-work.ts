@@ -203,7 +203,7 @@ export class BatchWork {
     inputs: readonly ConsumedInput[],
   ): Promise<StagedBatch> {
     const { block, shape, tags } = prepared;
-    const { count, answers, lineLengths, dead, changes } = answer;
+    const { count, answers, lineLengths, origins, dead, changes } = answer;
     // In the `records` form, a failed input has no answer, and outputs are attributed to the other inputs.
     const unanswered = this.#form === 'records' ? dead.map(({ index }) => index) : [];
     const answeredCount = count - unanswered.length;
@@ -216,6 +216,7 @@ export class BatchWork {
       count: answeredCount,
       answers,
       lineLengths,
+      origins,
     });
     const counted = built.counted ? [...(answer.counted ?? []), ...built.counted] : answer.counted;
     spareBytes.give(answers);

@@ -23,7 +23,13 @@ import {
   type TupleRoutes,
 } from '../../kernels/index.ts';
 import { hasSections, type NamedCount } from '../../operator/index.ts';
-import { decodeBlock, isBinaryBlock, positionBlock, type TextForm } from '../../tuples/index.ts';
+import {
+  decodeBlock,
+  isBinaryBlock,
+  type LineOrigins,
+  positionBlock,
+  type TextForm,
+} from '../../tuples/index.ts';
 import type { StagedOutput } from '../commits/staged-batch.ts';
 import type { OutputShape } from './output-shape.ts';
 import type { PartBlocks } from './part-blocks.ts';
@@ -49,6 +55,7 @@ interface Answered {
   readonly count: number;
   readonly answers: Uint8Array;
   readonly lineLengths?: Uint32Array | undefined;
+  readonly origins?: LineOrigins | undefined;
 }
 
 export interface BuiltOutputs {
@@ -249,7 +256,7 @@ export class OutputBuilder {
     return { outputs, out, filtered, missing, counted };
   }
 
-  #kernelInput({ from, dead, count, answers, lineLengths }: Answered) {
+  #kernelInput({ block, from, dead, count, answers, lineLengths, origins }: Answered) {
     return {
       form: this.#options.form,
       skip: from,
@@ -257,6 +264,8 @@ export class OutputBuilder {
       count,
       answers,
       lineLengths,
+      origins,
+      ...(origins?.keepsKeys && { block }),
     };
   }
 

@@ -3,15 +3,15 @@ import * as fc from 'fast-check';
 import type { InputBatch } from '../../../src/operator/index.ts';
 import {
   cutBatch,
-  emitLines,
+  joinParts,
   keepInputs,
-  lineAt,
+  lastLines,
   lineNamedIn,
   spreadLines,
-  valuesOf,
+  wholeLines,
 } from '../../../src/operator/text/lines.ts';
-import { AnswerScanner } from '../../../src/tuples/index.ts';
-import { batchOf } from '../support.ts';
+import { BLOCK_TUPLES_MAX } from '../../../src/tuples/index.ts';
+import { linesOf } from '../support.ts';
 
 const value = fc
   .uint8Array({ maxLength: 9 })
@@ -24,90 +24,79 @@ function joined(lines: readonly Buffer[]): Buffer {
   return Buffer.concat(lines.flatMap((line) => [line, Buffer.from('\n')]));
 }
 
-test('values become lines without a change of any byte', async (t) => {
-  await fc.assert(
-    fc.property(values, (lines) => {
-      t.true(valuesOf(batchOf(lines)).equals(joined(lines)));
-    }),
-    { seed: 3 },
-  );
-});
-
 test('a filter keeps exactly as many inputs as it wrote lines, in order, each with its key', async (t) => {
   await fc.assert(
     fc.property(values, fc.iterator(fc.boolean()), fc.boolean(), (lines, keeps, ended) => {
       const kept = lines.filter(() => keeps.next().value);
       const output = joined(kept);
       const cut = ended || kept.at(-1)?.length === 0 ? output : output.subarray(0, -1);
-      const { answers, lineLengths, next } = keepInputs(batchOf(lines), cut, 0);
-      const answerLines = answers.toString('latin1').split('\n').slice(0, -1);
-      t.deepEqual(
-        [...lineLengths],
-        answerLines.map(({ length }) => length),
-      );
-      t.is(lineAt(cut, next), null);
-      const passed = [...answers.toString('latin1').matchAll(/^key: k(\d+)$/gm)].map(([, n]) => +n);
+      const { answers, origins } = keepInputs(linesOf(lines), wholeLines(cut));
+      t.deepEqual(answers, output);
+      const passed = [...origins.inputs];
       t.deepEqual(
         passed.map((n) => lines[n]),
         kept,
       );
       t.deepEqual(
         passed,
-        passed.toSorted((a, b) => a - b),
+        [...new Set(passed)].sort((a, b) => a - b),
       );
-      t.is(answersIn(answers), lines.length);
+      t.true(origins.keepsKeys);
     }),
     { seed: 4 },
   );
 });
 
 test('a line that is none of the inputs, or out of order, is left over', (t) => {
-  const batch = batchOf(['a', 'b', 'c']);
-  const left = (output: string) => {
-    const text = Buffer.from(output);
-    return lineAt(text, keepInputs(batch, text, 0).next)?.toString();
+  const batch = linesOf(['a', 'b', 'c']);
+  const left = (output: string) =>
+    output.slice(keepInputs(batch, Buffer.from(output)).answers.length);
+  t.is(left('a\nB\n'), 'B\n');
+  t.is(left('b\na\n'), 'a\n');
+  t.is(left('a\na\n'), 'a\n');
+  t.is(left('ab\n'), 'ab\n');
+  t.is(left('\n'), '\n');
+  t.is(left('a\nc\n'), '');
+});
+
+test('new lines are spread over the inputs, and the last input has the rest', (t) => {
+  const inputs = (output: string, count: number) => [
+    ...spreadLines(Buffer.from(output), count).origins.inputs,
+  ];
+  t.deepEqual(inputs('x\ny\nz\n', 2), [0, 1, 1]);
+  t.deepEqual(inputs('x\n', 2), [0]);
+  t.deepEqual(inputs('', 2), []);
+});
+
+test('the outputs of a part of a batch stay with the inputs of that part', (t) => {
+  const part = (output: string, count: number) => ({
+    ...spreadLines(Buffer.from(output), count),
+    count,
+  });
+  const { answers, origins } = joinParts([
+    part('a\nb\n', 1),
+    part('', 1),
+    part('c\n', 2),
+    part('d\n', 1),
+  ]);
+  t.is(answers.toString(), 'a\nb\nc\nd\n');
+  t.deepEqual([...origins.inputs], [0, 0, 2, 4]);
+});
+
+test('the results of an aggregate are cut into whole lines, by their number and their size', (t) => {
+  const counts = (output: string) => {
+    const chunks = lastLines(Buffer.from(output));
+    t.true(Buffer.concat(chunks.map(({ answers }) => answers)).toString() === output);
+    return chunks.map(({ count }) => count);
   };
-  t.is(left('a\nB\n'), 'B');
-  t.is(left('b\na\n'), 'a');
-  t.is(left('a\na\n'), 'a');
-  t.is(left('\n'), '');
-  t.is(left('a\nc'), undefined);
-});
-
-/** How many whole answers `text` has, by the scanner of the line protocol. */
-function answersIn(text: Buffer): number {
-  const scanner = new AnswerScanner();
-  scanner.push(text);
-  return scanner.mismatch === null ? scanner.answered : -1;
-}
-
-test('new lines are spread over the inputs, one answer for each', async (t) => {
-  await fc.assert(
-    fc.property(values, fc.integer({ min: 1, max: 15 }), (lines, count) => {
-      const text = spreadLines(joined(lines), count);
-      t.is(answersIn(text), count);
-      const seen = text.toString('latin1').split(/^value: /m);
-      t.is(seen.length - 1, lines.length);
-    }),
-    { seed: 5 },
-  );
-  const text = (output: string, count: number) =>
-    spreadLines(Buffer.from(output), count).toString();
-  t.is(text('x\ny', 1), 'emit\nkey: x\nvalue: x\nforward\nkey: y\nvalue: y\n');
-  t.is(text('x\n', 2), 'forward\nkey: x\nvalue: x\nfilter\n');
-  t.is(text('', 2), 'filter\nfilter\n');
-});
-
-test('what is said at the end is one answer, or nothing', (t) => {
-  t.is(
-    emitLines(Buffer.from('3 a\n\n')).toString(),
-    'emit\nkey: 3 a\nvalue: 3 a\nemit\nkey: \nvalue: \nfilter\n',
-  );
-  t.is(emitLines(Buffer.alloc(0)).length, 0);
+  t.deepEqual(counts(''), []);
+  t.deepEqual(counts('3 a\n\n'), [2]);
+  t.deepEqual(counts('a\n'.repeat(BLOCK_TUPLES_MAX + 1)), [BLOCK_TUPLES_MAX, 1]);
+  t.deepEqual(counts(`${'a'.repeat(600_000)}\n`.repeat(3)), [2, 1]);
 });
 
 test('the parts of a batch are the batch', (t) => {
-  const batch: InputBatch = batchOf(['a', '', 'c', 'd']);
+  const batch: InputBatch = linesOf(['a', '', 'c', 'd']);
   for (const [places, counts] of [
     [[2], [2, 2]],
     [
@@ -129,7 +118,7 @@ test('the parts of a batch are the batch', (t) => {
       counts,
     );
     t.deepEqual(Buffer.concat(parts.map(({ text }) => text)), batch.text);
-    for (const part of parts) t.is(valuesOf(part).toString().split('\n').length, part.count + 1);
+    for (const part of parts) t.is(part.text.toString().split('\n').length, part.count + 1);
   }
 });
 

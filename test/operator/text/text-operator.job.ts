@@ -14,9 +14,8 @@ import {
 } from '../../../src/operator/index.ts';
 import {
   BUNDLED,
-  batchOf,
-  forwarded,
   lastTextOf,
+  linesOf,
   numbers,
   scratch,
   scriptedTime,
@@ -59,16 +58,37 @@ function script(t: ExecutionContext, text: string): string {
 function submitAll(operator: Operator, values: readonly (string | Buffer)[], size: number) {
   const open: Promise<BatchAnswer>[] = [];
   for (let at = 0; at < values.length; at += size) {
-    open.push(operator.submit(batchOf(values.slice(at, at + size), at)));
+    open.push(operator.submit(linesOf(values.slice(at, at + size))));
   }
   return Promise.all(open);
+}
+
+function resultsOf(answers: readonly BatchAnswer[]): string[] {
+  return textOf(answers).split('\n').slice(0, -1);
+}
+
+/** For each result, the index of its input among those of all batches. */
+function inputsOf(answers: readonly BatchAnswer[]): number[] {
+  const inputs: number[] = [];
+  let before = 0;
+  for (const { origins, count } of answers) {
+    for (const input of origins?.inputs ?? []) inputs.push(before + input);
+    before += count;
+  }
+  return inputs;
 }
 
 test('grep keeps tuples with their keys, over any number of batches', async (t) => {
   const { operator } = await textOperator(t, 'filter', ['grep', '7'], { processes: 2 });
   const values = numbers(3000);
   const answers = await submitAll(operator, values, 100);
-  t.is(textOf(answers), forwarded(values.map((value) => (value.includes('7') ? value : null))));
+  const kept = values.filter((value) => value.includes('7'));
+  t.deepEqual(resultsOf(answers), kept);
+  t.deepEqual(
+    inputsOf(answers).map((input) => values[input]),
+    kept,
+  );
+  t.true(answers.every(({ origins }) => origins?.keepsKeys));
   t.deepEqual(new Set(answers.map(({ count }) => count)), new Set([100]));
   t.is(operator.restarts, 0);
   await operator.finish();
@@ -76,7 +96,7 @@ test('grep keeps tuples with their keys, over any number of batches', async (t) 
 
 test('that grep finds nothing is no failure, and that another program ends with 1 is one', async (t) => {
   const { operator } = await textOperator(t, 'filter', ['grep', 'x']);
-  t.is(textOf(await submitAll(operator, ['a', 'b'], 2)), 'filter\nfilter\n');
+  t.is(textOf(await submitAll(operator, ['a', 'b'], 2)), '');
   const other = await textOperator(t, 'filter', [script(t, '#!/bin/sh\necho oh >&2\nexit 1\n')]);
   const [{ dead }] = await submitAll(other.operator, ['a', 'b'], 2);
   t.deepEqual(dead, [
@@ -94,12 +114,12 @@ test('carriage returns, NUL, what is not UTF-8 and a missing last newline pass u
     const [{ answers }] = await submitAll(operator, values, 5);
     const passed = Buffer.from(answers).toString('latin1');
     const all = values.map((value) => value.toString('latin1'));
-    t.is(passed, forwarded(all), filter[0]);
+    t.is(passed, `${all.join('\n')}\n`, filter[0]);
   }
   const { operator } = await textOperator(t, 'filter', [
     script(t, '#!/bin/sh\nprintf %s "$(cat)"\n'),
   ]);
-  t.is(textOf(await submitAll(operator, ['a', 'b'], 2)), forwarded(['a', 'b']));
+  t.is(textOf(await submitAll(operator, ['a', 'b'], 2)), 'a\nb\n');
 });
 
 test('planted bug: a grep that is not told to take text loses what is not UTF-8', async (t) => {
@@ -116,8 +136,8 @@ test('planted bug: a grep that is not told to take text loses what is not UTF-8'
   const options = { clock: systemClock, random: seededRandom(1), logger: silentLog };
   const operator = openOperator({ command: { ...command, argv }, ...options });
   t.teardown(() => operator.kill());
-  const lost = await submitAll(operator, [Buffer.from([0xff, 0x62])], 1).then(textOf, String);
-  t.notRegex(lost, /^forward/);
+  const lost = await submitAll(operator, [Buffer.from([0xff, 0x62])], 1).then(inputsOf, String);
+  t.notDeepEqual(lost, [0]);
 });
 
 test('a filter that changes lines is told to be a transform', async (t) => {
@@ -127,14 +147,14 @@ test('a filter that changes lines is told to be a transform', async (t) => {
     message:
       /^the filter sed wrote the line "w1", which does not match its input; use `type: transform`/,
   });
-  await t.throwsAsync(operator.submit(batchOf(['a'])), { code: 'OPERATOR_CHANGES_LINES' });
+  await t.throwsAsync(operator.submit(linesOf(['a'])), { code: 'OPERATOR_CHANGES_LINES' });
 });
 
 test('a transform gives a tuple for each line, and each batch has its own answers', async (t) => {
   const { operator } = await textOperator(t, 'transform', ['tr', '-s', ' ', '\n']);
   const answers = await submitAll(operator, ['a b', 'c', 'd e'], 2);
   t.deepEqual(
-    answers.map((each) => textOf([each]).match(/(?<=key: ).*/g)),
+    answers.map((each) => resultsOf([each])),
     [
       ['a', 'b', 'c'],
       ['d', 'e'],
@@ -153,7 +173,13 @@ test('only the input at which a program fails is dead', async (t) => {
       answers.map(({ dead }) => dead.map(({ index }) => index)),
       [[17], [10]],
     );
-    t.is(textOf(answers).match(/^value: /gm)?.length, 38);
+    const passed = values.filter((value) => value !== 'bad');
+    t.deepEqual(resultsOf(answers), passed);
+    t.deepEqual(
+      inputsOf(answers).map((input) => values[input]),
+      passed,
+    );
+    t.true(answers.every(({ origins }) => origins?.keepsKeys === (type === 'filter')));
     t.is(events.filter(({ kind }) => kind === 'dead-input').length, 2);
   }
 });
@@ -192,7 +218,7 @@ test('a program that stops reading early is no failure', async (t) => {
   const { operator } = await textOperator(t, 'filter', ['head', '-n', '3']);
   const values = Array.from({ length: 20_000 }, (_, i) => `${i} ${'x'.repeat(40)}`);
   const answers = await submitAll(operator, values, 20_000);
-  t.is(textOf(answers).match(/^forward$/gm)?.length, 3);
+  t.deepEqual(inputsOf(answers), [0, 1, 2]);
 });
 
 test('a program that hangs is stopped at the deadline', async (t) => {
@@ -216,17 +242,17 @@ async function* replayed(batches: readonly InputBatch[]): AsyncGenerator<InputBa
 }
 
 test('an aggregate answers at the end, over all inputs that took effect', async (t) => {
-  const kept = [batchOf(['b', 'a']), batchOf(['b'])];
+  const kept = [linesOf(['b', 'a']), linesOf(['b'])];
   const run = script(t, '#!/bin/sh\nsort | uniq -c | sed "s/^ *//"\n');
   const rebuild = { rebuild: () => replayed(kept) };
   for (const settings of [rebuild, {}]) {
     const { operator } = await textOperator(t, 'aggregate', [run], settings);
     for (const batch of kept) {
-      t.is(textOf([await operator.submit(batch)]), 'filter\n'.repeat(batch.count));
+      t.is(textOf([await operator.submit(batch)]), '');
     }
     const last = await operator.finish();
     t.true(last.sawAll);
-    const expected = 'forward\nkey: 1 a\nvalue: 1 a\nforward\nkey: 2 b\nvalue: 2 b\n';
+    const expected = '1 a\n2 b\n';
     t.is(lastTextOf(last), expected);
   }
 });
@@ -234,9 +260,9 @@ test('an aggregate answers at the end, over all inputs that took effect', async 
 test('an aggregate that is killed at its end is run again, and one that fails is told', async (t) => {
   const marker = join(scratch(t), 'marker');
   const text = `#!/bin/sh\n[ -e ${marker} ] || { touch ${marker}; kill -9 $$; }\nwc -l\n`;
-  const rebuild = (): AsyncIterable<InputBatch> => replayed([batchOf(['a', 'b'])]);
+  const rebuild = (): AsyncIterable<InputBatch> => replayed([linesOf(['a', 'b'])]);
   const { operator } = await textOperator(t, 'aggregate', [script(t, text)], { rebuild });
-  t.regex(lastTextOf(await operator.finish()), /^value: 2$/m);
+  t.regex(lastTextOf(await operator.finish()), /^2$/m);
   t.is(operator.restarts, 1);
   const failing = await textOperator(t, 'aggregate', ['sort', '--no-such-option'], { rebuild });
   await t.throwsAsync(failing.operator.finish(), {
@@ -250,7 +276,7 @@ test('sorting is the same on every machine', async (t) => {
   const { operator } = await textOperator(t, 'transform', ['sort']);
   const answers = await submitAll(operator, ['b', 'é', 'B', 'a'], 4);
   t.deepEqual(answers[0].dead, []);
-  t.deepEqual(textOf(answers).match(/(?<=key: ).*/g), ['B', 'a', 'b', 'é']);
+  t.deepEqual(resultsOf(answers), ['B', 'a', 'b', 'é']);
 });
 
 test('no output is lost when this program is slow', async (t) => {
@@ -269,9 +295,9 @@ test('no output is lost when this program is slow', async (t) => {
     Array.from({ length: 20 }, () => textOperator(t, 'transform', ['sort'], { clock })),
   );
   const answers = await Promise.all(
-    operators.map(({ operator }) => operator.submit(batchOf(['b', 'a']))),
+    operators.map(({ operator }) => operator.submit(linesOf(['b', 'a']))),
   );
-  for (const each of answers) t.regex(textOf([each]), /value: a\n[\s\S]*value: b\n/);
+  for (const each of answers) t.is(textOf([each]), 'a\nb\n');
 });
 
 test('output whose end is not seen is no answer', async (t) => {
@@ -280,7 +306,7 @@ test('output whose end is not seen is no answer', async (t) => {
   const leave = `setsid sh -c "touch ${left}; while [ -e ${folder} ]; do sleep 1; done" &`;
   const run = script(t, `#!/bin/sh\ncat\n${leave}\nuntil [ -e ${left} ]; do :; done\n`);
   const { operator } = await textOperator(t, 'filter', [run]);
-  const { dead } = await operator.submit(batchOf(['a']));
+  const { dead } = await operator.submit(linesOf(['a']));
   t.regex(dead[0].reason, /^left a child process running/);
 });
 
@@ -294,13 +320,12 @@ test('programs that are killed at random times cost no input', async (t) => {
     const values = numbers(3000);
     const open: Promise<BatchAnswer>[] = [];
     for (let at = 0; at < values.length; at += 50) {
-      open.push(operator.submit(batchOf(values.slice(at, at + 50), at)));
+      open.push(operator.submit(linesOf(values.slice(at, at + 50))));
       if (random.u32() % 3 > 0) continue;
       for (const pid of operator.pids()) process.kill(pid, 'SIGKILL');
       await open.at(-1);
     }
-    const text = textOf(await Promise.all(open));
-    t.deepEqual(text.match(/(?<=^value: ).*$/gm), values);
+    t.deepEqual(resultsOf(await Promise.all(open)), values);
     t.true(operator.restarts > 5, `${operator.restarts}`);
     t.false(events.some(({ kind }) => kind === 'dead-input'));
   }
