@@ -23,7 +23,5 @@ while True:
 
     group = text(parse(value), column)
     counts[group] = counts.get(group, 0) + 1
-    print('forward')
-    print('key: ' + group)
-    print('value: ' + str(counts[group]))
+    sys.stdout.write(f'forward\nkey: {group}\nvalue: {counts[group]}\n')
     sys.stdout.flush()

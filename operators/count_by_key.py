@@ -17,7 +17,5 @@ while True:
     sys.stdin.readline()  # the value is not needed, but it has to be read
 
     counts[key] = counts.get(key, 0) + 1
-    print('forward')
-    print('key: ' + key)
-    print('value: ' + str(counts[key]))
+    sys.stdout.write(f'forward\nkey: {key}\nvalue: {counts[key]}\n')
     sys.stdout.flush()

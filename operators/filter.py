@@ -26,13 +26,10 @@ while True:
     key_line = sys.stdin.readline()
     if not key_line:
         break  # no more input
-    key = key_line.rstrip('\n')[len('key: '):]
     value = sys.stdin.readline().rstrip('\n')[len('value: '):]
 
     if matches(value):
-        print('forward')
-        print('key: ' + key)
-        print('value: ' + value)
+        sys.stdout.write(f'forward\n{key_line}value: {value}\n')
     else:
-        print('filter')
+        sys.stdout.write('filter\n')
     sys.stdout.flush()

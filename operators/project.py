@@ -40,7 +40,6 @@ while True:
     record = parse(value)
     if key_column is not None:
         key = text(record, key_column)
-    print('forward')
-    print('key: ' + key)
-    print('value: ' + csv_line([text(record, column) for column in columns]))
+    line = csv_line([text(record, column) for column in columns])
+    sys.stdout.write(f'forward\nkey: {key}\nvalue: {line}\n')
     sys.stdout.flush()

@@ -15,7 +15,5 @@ while True:
     key = key_line.rstrip('\n')[len('key: '):]
     value = sys.stdin.readline().rstrip('\n')[len('value: '):]
 
-    print('forward')
-    print('key: ' + key)
-    print('value: ' + value.replace(old, new))
+    sys.stdout.write(f'forward\nkey: {key}\nvalue: {value.replace(old, new)}\n')
     sys.stdout.flush()

@@ -15,13 +15,9 @@ while True:
 
     words = value.split()
     for word in words[:-1]:
-        print('emit')
-        print('key: ' + word)
-        print('value: 1')
+        sys.stdout.write(f'emit\nkey: {word}\nvalue: 1\n')
     if words:
-        print('forward')
-        print('key: ' + words[-1])
-        print('value: 1')
+        sys.stdout.write(f'forward\nkey: {words[-1]}\nvalue: 1\n')
     else:
-        print('filter')
+        sys.stdout.write('filter\n')
     sys.stdout.flush()
