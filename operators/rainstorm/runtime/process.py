@@ -44,8 +44,10 @@ if TYPE_CHECKING:
     Due = tuple[int, Cause]
     Pending = tuple[int, Any, int, Any, str | None]  # a `Due`, a unique number, the key and the timer's name
     Request = tuple[str | None, int | None]  # a timer's name, and its time unless it is cancelled
-    Call = tuple[Any, Any, Any]  # the record or timer, its key, and the place of its results
     Origin = tuple[int, int, Any]  # a `Cause` without its number
+    # A timer's name, its `Due`, and the origin of the timers that it sets. Without an origin, it cannot set any.
+    Firing = tuple[str | None, int, Cause, Origin | None]
+    Call = tuple[Any, Any, Any, Firing | None]  # the record or timer, its key, and the place of its results
 
 # A key is stored as a list of these. Equal keys can look different, like 1 and 1.0, so `SETTERS` has the key of the
 # call that set each timer. It is absent while all calls have had a key of `_PLAIN_KEYS`.
@@ -72,11 +74,18 @@ def _times() -> Any:
     return _time
 
 
-@lru_cache(maxsize=256, typed=True)
+@lru_cache(maxsize=256)
 def _delay_of(when: str | timedelta) -> int | None:
     """The microseconds of a duration; None for other text."""
     times = _times()
     return None if isinstance(when, str) and not times.DURATION.fullmatch(when) else int(times.duration(when))
+
+
+@lru_cache(maxsize=1)
+def _spelled(at: int) -> str:
+    """Timers fire in order of time, so those that are due together share this string."""
+    spelled: str = _times().iso(at)
+    return spelled
 
 
 def _deadline(entry: list[Any]) -> int:
@@ -160,9 +169,9 @@ class ProcessOperator(StatefulOperator):
         self.context.active = chunk
         self.keys.fetch(keys)
         if self.node.uses_time or self._timers.size or chunk.events:  # an edited step may still have stored timers
-            self._call_each(self.node.step, self._in_event_time(chunk, records, ranks, fail), fail, is_timed=True)
+            self._call_each(self._in_event_time(chunk, records, ranks, fail), fail)
         else:
-            self._call_each(self.node.step, zip(records, keys, self.results.follow(chunk, ranks)), fail, is_timed=False)
+            self._call_each(zip(records, keys, self.results.follow(chunk, ranks), repeat(None)), fail, is_timed=False)
         if failed:
             self.report(chunk, failed, {0: self.node.label})
         self.results.finish()
@@ -177,30 +186,31 @@ class ProcessOperator(StatefulOperator):
             records, chunk.keys or (), times, chunk.events or times, ranks, origins
         ):
             if timers.first_time < time:
-                self._fire_before(time, False)
+                yield from self._due_before(time, False)
             if ttl and key in entries and (entries[key][EXPIRY] or FOREVER) <= time:
-                self._expire(key, time, (RECORD, rank))
+                yield from self._expire(key, time, (RECORD, rank))
             if ttl and own + ttl <= time:
                 fail(self.too_late('the state of its time has expired'), record)
             else:
-                yield record, key, (time, (RECORD, rank), origin, own if own < time else None)
+                yield record, key, (time, (RECORD, rank), origin, own if own < time else None), None
 
-    def _expire(self, key: Any, now: int, rank: Any) -> None:
+    def _expire(self, key: Any, now: int, rank: Any) -> Iterator[Call]:
         """Fire the timers that are due, and delete the key. Their results get the rank of the record that follows."""
         while (entry := self.keys.data.get(key)) and entry[TIMERS]:
             name, (at, cause) = min(entry[TIMERS].items(), key=itemgetter(1))
             if at > now:
                 break
             del entry[TIMERS][name]
-            self._fire(key, name, at, cause, False, rank=rank)
+            yield self._timer_call(key, name, at, cause, False, rank=rank)
         self.keys.delete(key)
 
     def advance(self, side: int, watermark: int) -> None:
-        self._fire_before(watermark, watermark == FOREVER)
+        if self._timers.first_time < watermark:
+            self._call_each(self._due_before(watermark, watermark == FOREVER))
         self.results.flush()
         self.forward(watermark)
 
-    def _fire_before(self, now: int, has_ended: bool) -> None:
+    def _due_before(self, now: int, has_ended: bool) -> Iterator[Call]:
         timers = self._timers
         while timers.first_time < now:
             at, cause, _, key, name = timers.pop()
@@ -219,31 +229,27 @@ class ProcessOperator(StatefulOperator):
             elif entry[TIMERS].get(name) == (at, cause):
                 del entry[TIMERS][name]
                 setter = entry[SETTERS].pop(name, key) if len(entry) > SETTERS else key
-                self._fire(setter, name, at, cause, has_ended)
+                yield self._timer_call(setter, name, at, cause, has_ended)
 
-    def _fire(
+    def _timer_call(
         self, key: Any, name: str | None, at: int, cause: Cause, has_ended: bool, now: int = NEVER, rank: Any = None
-    ) -> None:
+    ) -> Call:
         self.context.beats += 1
-        step, now = self.node.on_timer, max(at, now)
-        timer = Timer(key, name, _times().iso(at), has_ended)
+        step, now = self.node.on_timer, at if at > now else now
+        timer = Timer(key, name, _spelled(at), has_ended)
         depth = cause[1] + 1 if cause[0] == now else 1
         if depth > CHAIN_TIMERS and step is not None:
             self._note_stall(step, timer, now)
-
-        def fail(error: Exception, _: Timer) -> None:
-            self._fail_timer(error, (key, name, at, cause, copy_of(self._state_of(key))))
-            entry = self.keys.data.get(key)
-            if entry is not None and (entry[TIMERS] or not self.node.initial.equals(entry[STATE])):
-                self.keys.put(key, entry)
-            else:
-                self.keys.delete(key)
-
-        if step is None:
-            fail(TypeError(f'{self.node.label} has a stored timer, but no on_timer= function'), timer)
-            return
         stamp = now, rank or (TIMER, cause), None, at if at < now else None
-        self._call_each(step, [(timer, key, stamp)], fail, True, None if has_ended else (now, depth, cause[2]))
+        return timer, key, stamp, (name, at, cause, None if has_ended else (now, depth, cause[2]))
+
+    def _fail_firing(self, error: Exception, key: Any, firing: Firing) -> None:
+        self._fail_timer(error, (key, *firing[:3], copy_of(self._state_of(key))))
+        entry = self.keys.data.get(key)
+        if entry is not None and (entry[TIMERS] or not self.node.initial.equals(entry[STATE])):
+            self.keys.put(key, entry)
+        else:
+            self.keys.delete(key)
 
     def _state_of(self, key: Any) -> Any:
         entry = self.keys.data.get(key)
@@ -252,7 +258,7 @@ class ProcessOperator(StatefulOperator):
     def _fail_timer(self, error: Exception, saved: tuple[Any, ...]) -> None:
         key, name, at = saved[:3]
         step = self.node.on_timer or self.node.step
-        failure = Failure(error, {'timer': name, 'key': key, 'at': _times().iso(at)}, {0: step.name})
+        failure = Failure(error, {'timer': name, 'key': key, 'at': _spelled(at)}, {0: step.name})
         failure.retry = self.name, TIMER, saved
         self.context.failed(failure)
 
@@ -276,29 +282,31 @@ class ProcessOperator(StatefulOperator):
             self._fail_timer(self.too_late('the state of its key has changed since the timer was due'), saved)
             return
         has_ended = self.watermark == FOREVER
-        self._fire(key, name, at, cause, has_ended, at if has_ended else self.watermark)
+        self._call_each([self._timer_call(key, name, at, cause, has_ended, at if has_ended else self.watermark)])
         self.results.flush()
 
     def _call_each(
-        self,
-        step: Step,
-        calls: Iterable[Call],
-        fail: Callable[[Exception, Any], None],
-        is_timed: bool,
-        origin: Origin | None = None,
+        self, calls: Iterable[Call], fail: Callable[[Exception, Any], None] | None = None, is_timed: bool = True
     ) -> None:
-        """Call the function, and apply its effects only if it returns. This runs for each record, so it is flat.
+        """Make each call, and apply its effects only if it returns. This runs for each record, so it is flat.
 
-        If `is_timed`, each place is a `Stamp`. Otherwise no key has a timer or an expiry.
-        `origin` is that of the timers that a timer sets. Without one, it cannot set any.
+        If `is_timed`, each place is a `Stamp`. Otherwise no key has a timer or an expiry. `fail` gets failed records.
         """
-        node, undo, results, run = self.node, self._undo, self.results, self._runs[step]
-        entries, logged = self.keys.data, self.keys.fresh if self.keys.is_logged else {}
-        is_saving, is_initial = undo.is_saving, node.initial.equals
+        node, undo, results, keys, queue = self.node, self._undo, self.results, self.keys, self._timers
+        on_record, ttl = self._runs[node.step], node.ttl
+        on_timer = None if node.on_timer is None else self._runs[node.on_timer]
+        entries, logged = keys.data, keys.fresh if keys.is_logged else {}
+        is_saving, is_initial, pushes = undo.is_saving, node.initial.equals, self._pushes
         values, places, limit = results.values, results.places, results.limit
-        is_record = step is node.step
         requests: list[Request] = []
-        for argument, key, place in calls:
+        for argument, key, place, firing in calls:
+            if firing is None:
+                run = on_record
+            elif on_timer is None:
+                self._fail_firing(TypeError(f'{node.label} has a stored timer, but no on_timer= function'), key, firing)
+                continue
+            else:  # keys may have spilled while the timer was looked for
+                run, entries, logged = on_timer, keys.data, keys.fresh if keys.is_logged else {}
             try:
                 entry = entries.get(key)
                 state = node.initial.new() if entry is None else entry[STATE]
@@ -317,49 +325,43 @@ class ProcessOperator(StatefulOperator):
                 entry[STATE] = new
                 if is_timed:
                     now = place[0]
-                    if is_record:
-                        origin = now, 0, (now, place[1][1])
-                    self._set_deadlines(key, entry, requests, now, origin, is_record)
+                    origin = (now, 0, (now, place[1][1])) if firing is None else firing[3]
+                    if on_timer is not None and (len(entry) > SETTERS or type(key) not in _PLAIN_KEYS):
+                        _note_setter(entry, key, requests, origin is not None)
+                    number = 0
+                    for name, at in requests:
+                        if at is None:
+                            entry[TIMERS].pop(name, None)
+                        elif origin is not None:
+                            at, cause = entry[TIMERS][name] = at if at > now else now, origin + (number,)
+                            queue.push((at, cause, next(pushes), key, name))
+                        number += 1
+                    if ttl and (firing is None or entry[EXPIRY] is None):
+                        self._renew(key, entry, now + ttl)
                 if not (is_timed and entry[TIMERS]) and is_initial(new):
-                    self.keys.delete(key)
+                    keys.delete(key)
                 elif is_new:
                     entries[key] = logged[key] = entry
                 else:
                     logged[key] = entry
-                if is_timed and self._timers.size > self._timers_limit:
+                if is_timed and queue.size > self._timers_limit:
                     self._rebuild_timers()
             except Exception as error:
                 results.discard(place)
-                fail(error, argument)
+                if firing is not None:
+                    self._fail_firing(error, key, firing)
+                else:
+                    assert fail is not None
+                    fail(error, argument)
             if requests:
                 requests.clear()
             if len(values) >= limit:
                 results.flush()
 
-    def _set_deadlines(
-        self,
-        key: Any,
-        entry: list[Any],
-        requests: list[Request],
-        now: int,
-        origin: Origin | None,
-        renews: bool,
-    ) -> None:
-        """Set and cancel the key's timers, and set its expiry."""
-        if self.node.on_timer is not None and (len(entry) > SETTERS or type(key) not in _PLAIN_KEYS):
-            _note_setter(entry, key, requests, origin is not None)
-        number = 0
-        for name, at in requests:
-            if at is None:
-                entry[TIMERS].pop(name, None)
-            elif origin is not None:
-                at, cause = entry[TIMERS][name] = at if at > now else now, origin + (number,)
-                self._timers.push((at, cause, next(self._pushes), key, name))
-            number += 1
-        if self.node.ttl and (renews or entry[EXPIRY] is None):
-            if entry[EXPIRY] is None:
-                self._timers.push((now + self.node.ttl, _AFTER_ALL_TIMERS, next(self._pushes), key, None))
-            entry[EXPIRY] = now + self.node.ttl
+    def _renew(self, key: Any, entry: list[Any], expiry: int) -> None:
+        if entry[EXPIRY] is None:
+            self._timers.push((expiry, _AFTER_ALL_TIMERS, next(self._pushes), key, None))
+        entry[EXPIRY] = expiry
 
     def _run_of(self, step: Step) -> Callable[..., Any]:
         """A function that returns the new state, and adds what `step` yields to the lists that it is given."""
@@ -398,7 +400,7 @@ class ProcessOperator(StatefulOperator):
             raise TypeError(f'{self.node.label} sets a timer, so it needs on_timer=, the function to call')
         times = _times()
         now = stamp[0] if stamp[3] is None else stamp[3]
-        delay = _delay_of(when) if isinstance(when, (str, times.timedelta)) else None
+        delay = _delay_of(when) if type(when) is str or isinstance(when, (str, times.timedelta)) else None
         if delay is not None:
             if now + delay > times.LATEST:
                 raise times.out_of_range(when)
