@@ -38,21 +38,21 @@ def in_columns(entries: dict[Any, Any]) -> Any:
     if list(zip(*columns[:ENTRY_KEY])) != list(entries):
         return entries
     texts: dict[str, str] = {}
-    fields = [_Call(list, _unpacking(pack(column, texts), len(values))) for column in columns]
+    fields = [_Call(list, _decompression(pack(column, texts), len(values))) for column in columns]
     ids, rows = _Call(zip, *fields[:ENTRY_KEY]), _Call(map, kinds.pop(), _Call(zip, *fields))
     return _Call(dict, _Call(zip, ids, rows))
 
 
-def _unpacking(packed: Any, size: int) -> Any:
-    """It loads as an iterable of the packed values."""
-    if type(packed) is list:
-        return packed
-    if type(packed) is str:
-        return _Call(str.split, packed, '\n')
-    if packed[0] == REPEATED:
-        return _Call(repeat, packed[1], size)
-    shape, names, fields = packed
-    records = _Call(zip, *(_unpacking(field, size) for field in fields))
+def _decompression(compressed: Any, size: int) -> Any:
+    """It loads as an iterable of the values that `pack` has compressed."""
+    if type(compressed) is list:
+        return compressed
+    if type(compressed) is str:
+        return _Call(str.split, compressed, '\n')
+    if compressed[0] == REPEATED:
+        return _Call(repeat, compressed[1], size)
+    shape, names, fields = compressed
+    records = _Call(zip, *(_decompression(field, size) for field in fields))
     if shape == TUPLES:
         return records
     if shape == DICTS:
