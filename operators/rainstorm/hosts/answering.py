@@ -36,7 +36,7 @@ WAITING_RECORDS = 10_000
 
 
 class Answering(StateFrames):
-    # `Worker.on_open` sets these.
+    # `PartSetup.on_open` sets these.
     watch: Watch
     _combination: Combination
     _delimiters: dict[int, str]

@@ -1,6 +1,6 @@
 """Runs one part of a graph under the engine. native-proto/batch.md has the protocol.
 
-This file opens the part and takes its batches. Its base classes plan, move state and write the answers.
+This file takes the part's batches. Its base classes plan, open the part, move state and write the answers.
 
 1. Answers have the order of the frames.
 2. A batch is processed in slices that each take a moment, judging by the previous ones. A function that takes a second
@@ -21,43 +21,25 @@ from time import monotonic
 from .._batch import Batch, WholeBatch
 from .._bytecode import kept_bytecode
 from .._report import silent_steps
-from .._traits import traits_by_kind
-from ..graph.aggregate import Aggregate
 from ..graph.description import describe
 from ..runtime.context import Failure
-from ..runtime.deadline import DeadlinePause
-from ..runtime.runner import Runner
-from ..runtime.sinks import LineSink
-from ..state.codec import Codec
-from ..upgrade.stages import stage_opener
-from ..variables.watch import Watch
-from .answering import Answering
-from .combining import SCAN_BACKLOG_SECONDS, Combination
+from .combining import SCAN_BACKLOG_SECONDS
 from .end_progress import EndProgress
 from .flushing import settle
 from .heartbeats import send_heartbeats
-from .letters import Letters, read_retry_line
-from .migration import Migration
-from .opening import open_part
-from .part_output import PartOutput
+from .letters import read_retry_line
+from .part_setup import PartSetup
 from .plugin_groups import offer_group
 from .recycling import Recycler
 from .scheduled_runs import emit_totals, end_run
-from .source_readers import SourceReaders, numbering_in, origins_in
-from .state_guard import StateGuard
-from .table_clocks import keep_stored_clocks
+from .source_readers import numbering_in, origins_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from ..graph.graph import Graph
-    from ..graph.nodes import Sink
-    from ..runtime.builder import Builder
-    from ..runtime.context import Context
     from ..runtime.gate import Gate
-    from ..runtime.operator import Operator
-    from ..state.store import Store
     from .local_ranges import LocalRanges
     from .protocols import Connection, Head, Progress
     from .stored import StoredState
@@ -78,24 +60,16 @@ ENDS_PER_POSITION = 1 << 16
 LAST_POSITION = 1 << 68
 
 
-class Worker(Answering):
-    line_sink = LineSink
-    returns_results = False  # as in `Context`
-
+class Worker(PartSetup):
     def __init__(self, graph: Graph, connection: Connection, does_more: Callable[[], bool] = lambda: False) -> None:
         super().__init__(graph, connection)
         self.does_more = does_more  # whether the file has code after `run()`
-        self.may_continue = False  # the outputs are complete, and this process is to run that code
-        self.store: Store | None = None
         self.done: Callable[[], int] | None = None  # how many records of the batch are through
-        self.pause = DeadlinePause()
-        self._has_user_code = True
         self._await_turn: Callable[[], None] | None = None  # set while a batch runs ahead (`replicas.py`)
         self._stored: StoredState | None = None
         self._ranges: LocalRanges | None = None
         self._slice_records = 1
         self._recycler = Recycler()
-        self._is_scheduled = False  # the next run continues the state, so no input ends
 
     def serve(self) -> Head | None:
         """Handle frames until the socket closes or `continue` arrives, or return the `open` frame of a replica."""
@@ -129,112 +103,6 @@ class Worker(Answering):
 
             self._ranges = LocalRanges()
         return self._ranges.read(head['range'], head['records'])
-
-    def on_open(self, head: Head, _: bytes) -> None:
-        self.pause.write = self.connection.write if head.get('mayPause') else None
-        self.pause.set(True)
-        graph = self.graph
-        self.codec = Codec()
-        self._use_views(head)
-        if graph.fusions:
-            graph.fusions.use(head.get('queries', ()))
-        keep_stored_clocks(graph, head.get('queries', {}))
-        self._unsent = PartOutput(head, self.line_sink)
-        if open_stage := stage_opener(head):
-            builder, self.codec = open_stage(graph, head, self._failed, self._unsent.sink)
-        else:
-            builder = self._open_part(head)
-        self.built = builder
-        self._is_scheduled = 'scheduled' in head
-        self.context = builder.context
-        self.context.returns_results = self.returns_results
-        self.context.unhurried = self.pause
-        has_functions = any(query.node.python_functions for query in builder.queries)
-        self._has_user_code = not builder.queries or has_functions or bool(graph.user_steps())
-        self.store = store = self.context.store
-        opened = [given or {} for given in head.get('inputs', [head])]
-        self._unread = {index for index, given in enumerate(head.get('inputs', ())) if given is None}
-        self._readers = SourceReaders(opened, self.context.inputs, self.graph)
-        formats = self._readers.formats
-        self._delimiters = {index: form['delimiter'] for index, form in enumerate(formats) if 'delimiter' in form}
-        self.watch = self.context.watch = Watch(fn for node in builder.part.nodes for fn in node.functions())
-        self._guard = StateGuard(graph.user_steps(), self.watch)
-        keeping = {node.label for node in graph.steps if isinstance(node, Aggregate) and node.has_windows}
-        self._letters = Letters(self.context, keeping)
-        self.runner = Runner(builder)
-        for clock in builder.histories:
-            clock.paused_inputs = self._paused_inputs
-        sinks = [traits for feed in head.get('sinks', {}).values() for traits in traits_by_kind(feed).values()]
-        is_scanning = builder.scanner is not None
-        self._combination = Combination(
-            is_allowed=is_scanning or (bool(builder.queries) and not graph.user_steps()),
-            may_absorb=bool(builder.queries) and _has_steps_only_after_queries(graph),
-            is_scanning=is_scanning,
-            memory=head.get('spill', {}).get('memory'),
-            feeds_server=any(traits.holds == 'rows' and not traits.is_local for traits in sinks),
-        )
-        sorts = any(sorter.sorts for sorter in builder.sorters)
-        self.context.commits_parts = store.is_logged and bool(builder.queries or builder.histories or sorts)
-        self._migration = Migration(self.runner)
-
-    def _open_part(self, head: Head) -> Builder:
-        builder = open_part(self.graph, head, self._failed, self._sink)
-        context = builder.context
-        context.can_retry = True
-        context.undo = head.get('undo')
-        if context.store.is_logged and 'spill' in head:
-            context.store.limit_memory(head['spill'])
-            context.store.folder = head['spill']['folder']
-        return builder
-
-    def _sink(self, context: Context, node: Sink) -> Operator:
-        return self._unsent.sink(context, node)
-
-    def on_pin(self, head: Head, _: bytes) -> None:
-        with kept_bytecode():
-            from .late_imports import PinnedModules
-
-        this = ref(self)
-
-        def is_at_work() -> bool:
-            worker = this()
-            return worker is not None and not worker.may_continue
-
-        PinnedModules(head['modules'], self.connection).watch(is_at_work)
-
-    def on_memory(self, head: Head, _: bytes) -> None:
-        if self.context.store.memory is not None:
-            self.context.store.limit_memory(head)
-
-    def on_read(self, head: Head, _: bytes) -> None:
-        from .functions import serve_source_function
-
-        serve_source_function(self.graph, self.connection, head)
-
-    def on_connect(self, head: Head, _: bytes) -> None:
-        from .functions import serve_sink_function
-
-        serve_sink_function(self.graph, self.connection, head)
-
-    def on_check(self, head: Head, data: bytes) -> None:
-        if 'open' in head:
-            self.on_open(head['open'], b'')
-        start = 0
-        for size in head['sizes']:
-            self.on_restore(head, data[start : start + size])
-            start += size
-        if head.get('last'):
-            from .missing_fields import check_fields
-
-            self.finish_restore()
-            self._migration.check_inputs()
-            check_fields(self.built.operators)
-        reports = []
-        for query in self.built.queries if head.get('last') else ():
-            if report := query.report_change(bool(head.get('reportsEdits'))):
-                reports.append(report)
-        members: Head = {'edits': reports} if reports else {}
-        self.connection.write('checked', b'', **members)
 
     def on_stored(self, head: Head, data: bytes) -> None:
         from .stored import StoredState
@@ -494,10 +362,3 @@ class Worker(Answering):
     def _stretch(self, query_seconds: float) -> float:
         """How much longer slices and parts must be to outweigh the overhead of the last slice (4)."""
         return max(1, (self.watch.check_seconds + QUERY_FACTOR * query_seconds) / SLICE_SECONDS)
-
-
-def _has_steps_only_after_queries(graph: Graph) -> bool:
-    for node in graph.nodes:
-        if node.steps() and not any(earlier.kind == 'sql' for earlier in graph.upstream(node)):
-            return False
-    return True

@@ -18,7 +18,7 @@ from local_process import small_limits
 from rainstorm import agg
 from rainstorm._errors import UnsupportedError
 from rainstorm.graph.join_keys import Grouping
-from rainstorm.hosts import worker
+from rainstorm.hosts import part_setup
 from soak import scaled
 
 KINDS = {'lookup': {}, 'interval': {'before': '1h'}, 'window': {'every': '1h'}, 'latest': {'latest': True}}
@@ -115,8 +115,8 @@ main.to('out')"""
 
 
 def started_by_an_earlier_release():
-    open_part, by_key = worker.open_part, {'joinsByKey': True}
-    return mock.patch.object(worker, 'open_part', lambda g, head, *rest: open_part(g, {**head, **by_key}, *rest))
+    open_part, by_key = part_setup.open_part, {'joinsByKey': True}
+    return mock.patch.object(part_setup, 'open_part', lambda g, head, *rest: open_part(g, head | by_key, *rest))
 
 
 def pairs_of(engine):
