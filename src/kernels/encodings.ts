@@ -13,7 +13,8 @@ import { skipLines } from '../tuples/index.ts';
 
 const ENCODINGS: readonly ResultEncoding[] = ['copy', 'parquet'];
 const NAME_BYTES_MAX = 8;
-const APPEND_BYTES = 1024 * 1024;
+/** The usual size of an append. */
+export const APPEND_BYTES = 1024 * 1024;
 const [TAB, LF, SPACE, PADDING] = Buffer.from('\t\n =');
 /** The start of a types line, and the whole line that ends the types in force. */
 const TYPES = '\xffT';

@@ -25,7 +25,14 @@ import { type AnswerFault, answerFault } from './commit.ts';
 import { CONTROL, controlAt, isResult, KEYED_MARK, MARK, markOf, PUT } from './control-lines.ts';
 import { unescapedLines } from './csv-cell.ts';
 import { appendCsv } from './csv-field.ts';
-import { encodingIn, resultsIn } from './encodings.ts';
+import {
+  APPEND_BYTES,
+  countLines,
+  cutIntoAppends,
+  type EncodedAppend,
+  encodingIn,
+  resultsIn,
+} from './encodings.ts';
 import { mayHaveFormula, RecordFormulas, runsAsFormula } from './formulas.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 import { withInputKeys } from './input-keys.ts';
@@ -66,6 +73,8 @@ export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
   /** Every key of a keyed log is empty, because its reader takes the key from the row. */
   readonly omitsKeys?: boolean;
 }
+
+type SinkSettings = Omit<FormatSinkArgs, 'answers' | 'count' | keyof TupleSelection>;
 
 export interface SinkLines {
   readonly kind: 'ok';
@@ -162,8 +171,26 @@ function formatAnswers(args: FormatSinkArgs): SinkLines | AnswerFault {
   return { kind: 'ok', bytes, lines: count, filtered, missing: [] };
 }
 
+/**
+ * Like `encodedAppends`, for a large answer whose lines the log takes as they are, without any check. Empty for any
+ * other answer.
+ */
+export function verbatimAppends(answers: Uint8Array, settings: SinkSettings): EncodedAppend[] {
+  const { objectsOnly, formulaColumns, expectedColumns = [], undecidedColumns = [] } = settings;
+  const checksFields = objectsOnly || expectedColumns.length > 0 || undecidedColumns.length > 0;
+  const hasChecks = checksFields || formulaColumns !== undefined;
+  const isVerbatim = settings.form === 'records' && keepsLines(settings) && !hasChecks;
+  const { bytes } = bytesOf(answers);
+  if (!isVerbatim || bytes.length <= APPEND_BYTES || bytes.includes(MARK)) return [];
+  assert(bytes.at(-1) === LF, 'an output ends with a LF');
+  return Array.from(cutIntoAppends(bytes), (lines) => ({
+    count: countLines(lines),
+    bytes: Buffer.from(lines),
+  }));
+}
+
 /** Whether the log gets each result as it is. */
-function keepsLines({ form, log, format }: FormatSinkArgs): boolean {
+function keepsLines({ form, log, format }: SinkSettings): boolean {
   if (log === 'keyed') return false;
   return form === 'records' ? PLAIN.has(format) : form === 'values' && !layouts[format].hasKey;
 }

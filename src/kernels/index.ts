@@ -45,13 +45,14 @@ export { type CheckedLayout, checkedLayout } from './decimal-misfit.ts';
 export { type Deduplicated, dedup, type SequencedBlock } from './dedup.ts';
 export {
   countExtraGroupRows,
+  type EncodedAppend,
   encodedAppends,
   encodingIn,
   LoggedFile,
   parquetPutAt,
 } from './encodings.ts';
 export { FieldCursor, FieldPath } from './fields.ts';
-export { type FormatSinkArgs, formatSink, type SinkLines } from './format-sink.ts';
+export { type FormatSinkArgs, formatSink, type SinkLines, verbatimAppends } from './format-sink.ts';
 export { ByteSink, type Bytes, bytesOf, copyBytes } from './growable.ts';
 export { type IngestArgs, type IngestResult, ingest } from './ingest.ts';
 export { findMember, member, skipSpace, skipString, skipValue } from './json-member.ts';

@@ -1,7 +1,12 @@
 import test from 'ava';
 import * as fc from 'fast-check';
 import type { LogFormat, SinkFormat } from '../../src/job/index.ts';
-import { decodeRecord, encodeRecord, formatSink } from '../../src/kernels/index.ts';
+import {
+  decodeRecord,
+  encodeRecord,
+  formatSink,
+  verbatimAppends,
+} from '../../src/kernels/index.ts';
 import { anyCharacter } from '../helpers/any-character.ts';
 import { answerText, type Output, outputsOf, type Reply, reply } from './replies.ts';
 import { withoutSurrogates, withSurrogates } from './surrogates.ts';
@@ -202,6 +207,43 @@ test('the copy of many results in the task log is smaller, and reads back the sa
   );
   t.true(record.length < answers.length / 2);
   t.true(answers.equals(decodeRecord(record).outputs[0].block));
+});
+
+const MANY_LINES = Buffer.from(
+  Array.from({ length: 3000 }, (_, id) => `{"é":"${'x'.repeat(id % 1500)}"}\n`).join(''),
+);
+const VERBATIM = { form: 'records', format: 'value' } as const;
+
+test('a large answer is cut into appends that have the lines of the kernel', (t) => {
+  const answers = Buffer.from(MANY_LINES);
+  const appends = verbatimAppends(answers, VERBATIM);
+  const whole = formatSink({ ...VERBATIM, answers, count: 1, skip: 0 });
+  if (whole.kind !== 'ok') throw new Error(whole.line);
+  answers.fill(0); // the task reuses this memory
+  t.is(appends.length, 3);
+  t.true(Buffer.concat(appends.map(({ bytes }) => bytes)).equals(whole.bytes));
+  for (const { count, bytes } of appends) {
+    const lines = Buffer.from(bytes).toString().split('\n');
+    t.is(lines.pop(), '');
+    t.is(count, lines.length);
+  }
+});
+
+test('an answer that is small, or needs a check or formatting, is left to the kernel', (t) => {
+  const needs = [
+    { form: 'pairs' },
+    { form: 'values' },
+    { format: 'csv' },
+    { log: 'keyed' },
+    { objectsOnly: true },
+    { formulaColumns: [] },
+    { expectedColumns: ['a'] },
+    { undecidedColumns: ['a'] },
+  ] as const;
+  for (const need of needs) t.is(verbatimAppends(MANY_LINES, { ...VERBATIM, ...need }).length, 0);
+  const withControl = Buffer.concat([MANY_LINES, Buffer.from('\xffE\n', 'latin1')]);
+  t.is(verbatimAppends(withControl, VERBATIM).length, 0);
+  t.is(verbatimAppends(Buffer.from('{}\n'), VERBATIM).length, 0);
 });
 
 test('equal numbers and equal instants are one key, unless keys are text', (t) => {

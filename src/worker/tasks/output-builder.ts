@@ -17,10 +17,12 @@ import {
   type AnswerFault,
   countBoundaries,
   countExtraGroupRows,
+  type EncodedAppend,
   encodedAppends,
   mergeBlocks,
   rowAppends,
   type TupleRoutes,
+  verbatimAppends,
 } from '../../kernels/index.ts';
 import { hasSections, type NamedCount } from '../../operator/index.ts';
 import {
@@ -160,9 +162,7 @@ export class OutputBuilder {
 
   async #formatForSink(answered: Answered, shape: SinkShape): Promise<BuiltOutputs> {
     const { answers, count: inputCount } = answered;
-    const mayBeEncoded = shape.controls && shape.log === 'controlled';
-    const cutEncoded = this.#sendsCsv ? rowAppends : encodedAppends;
-    const encoded = mayBeEncoded || this.#sendsCsv ? cutEncoded(answers) : [];
+    const encoded = this.#readyAppends(answers, shape);
     if (encoded.length > 0) {
       // The operator has already encoded the results for this sink.
       const outputs = encoded.map((append) => ({ port: 0, ...append }));
@@ -189,12 +189,22 @@ export class OutputBuilder {
       };
 
     // A pass-through stage filters nothing, so any input without a result is the boundary of a transaction.
-    const extraGroupRows = mayBeEncoded ? countExtraGroupRows(answers) : 0;
+    const extraGroupRows = mayBeEncoded(shape) ? countExtraGroupRows(answers) : 0;
     const boundaries = extraGroupRows === 0 ? filtered : inputCount + extraGroupRows - out;
     const marks = nonZeroCounts({ marks: boundaries, boundaries, packed: extraGroupRows });
     const counted = [...marks, ...absent];
     const built = { outputs, out, filtered: boundaries, missing, rejected };
     return { ...built, ...(counted.length > 0 && { counted }) };
+  }
+
+  /** The appends of an answer that needs no formatting; empty for any other. */
+  #readyAppends(answers: Uint8Array, shape: SinkShape): EncodedAppend[] {
+    if (this.#sendsCsv) return rowAppends(answers);
+    const encoded = mayBeEncoded(shape) ? encodedAppends(answers) : [];
+    // Compressing the logged copy costs more than writing it, unless the log is replicated.
+    const skipsCompression = shape.compressesCopy && this.#context.plan.spec.names !== 'hydfs';
+    if (encoded.length > 0 || !skipsCompression) return encoded;
+    return verbatimAppends(answers, { ...shape, form: this.#options.form });
   }
 
   /** Sends every output to one task of each consumer stage. */
@@ -309,6 +319,10 @@ export class OutputBuilder {
   get #taskName(): string {
     return taskName(this.#context.plan, this.#context.attempt);
   }
+}
+
+function mayBeEncoded({ controls, log }: SinkShape): boolean {
+  return controls && log === 'controlled';
 }
 
 /** The results in a section do not name their inputs, so all derive their ids from the first one. */
