@@ -184,6 +184,7 @@ class NumberedRows:
         return [f'{rows} AND {self._partition} = {variable(value)}' for (value,) in hashes]
 
     def _as_parquet(self, rows: str) -> Lines:
+        self._database.use_threads(1)  # only one can encode a row group, and several take more processor time
         file = self._database.file
         count = self._database.run(f'COPY (SELECT {self._columns} {rows}) TO {literal(file.path)} ({_OPTIONS})')
         name_bytes = sum(len(name) + _PUNCTUATION_BYTES for name in self._plan.columns)
