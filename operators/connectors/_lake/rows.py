@@ -190,7 +190,7 @@ def _is_cast(given: DataType, stored: DataType) -> bool:
 def _array(values: Any, arrow: Any) -> tuple[Any, list[int]]:
     """With null for each value that Arrow refuses, such as half of a surrogate pair, and the indexes of those."""
     if isinstance(values, pa.ChunkedArray):
-        return values.cast(arrow).combine_chunks(), []
+        return values.cast(arrow), []
     try:
         return pa.array(values, arrow), []
     except _MISFITS:
