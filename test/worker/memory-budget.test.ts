@@ -21,7 +21,7 @@ test('a task alone gets a quarter of the node, however many tasks its stage has 
 test('a query gets 256 MiB if the node can spare that, and otherwise what is free', (t) => {
   const limitOn = (mebibytes: number) =>
     divideMemory(mebibytes * MIB, [QUERY])[0].query.limit / MIB;
-  t.deepEqual([256, 512, 768, 4096].map(limitOn), [32, 128, 256, 1024]);
+  t.deepEqual([256, 512, 768, 4096].map(limitOn), [32, 64, 256, 1024]);
 });
 
 test('RAINSTORM_STATE_MEMORY is the limit of each task, and a query has at least 256 MiB', (t) => {
@@ -34,12 +34,12 @@ test('RAINSTORM_STATE_MEMORY is the limit of each task, and a query has at least
   t.throws(() => parseStateMemory('much'), { code: 'STATE_MEMORY_INVALID' });
 });
 
-test('the limits leave room for the engine and the processes, unless they are at their least', async (t) => {
+test('the limits leave room for the engine, the page cache and the processes, unless they are at their least', async (t) => {
   const users = fc.array(fc.constantFrom(KEYS, QUERY, { ...KEYS, processes: 3 }), { minLength: 1 });
   const property = fc.property(fc.integer({ min: 256, max: 16_384 }), users, (size, all) => {
     const limits = divideMemory(size * MIB, all).map(({ memory, query }) => query?.limit ?? memory);
     const taken = limits.map((limit, i) => all[i].processes * (limit + 48 * MIB));
-    const total = taken.reduce((sum, bytes) => sum + bytes, 240 * MIB);
+    const total = taken.reduce((sum, bytes) => sum + bytes, (240 + 64) * MIB);
     t.true(total <= size * MIB || limits.every((limit) => limit <= 32 * MIB));
   });
   await fc.assert(property, { seed: 1, numRuns: 300 });

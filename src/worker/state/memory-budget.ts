@@ -1,7 +1,7 @@
 /**
  * Divides the memory of a node among the operator processes whose state can spill to disk.
  *
- *   free  = the machine's or cgroup's memory - the engine - what each process takes beside its state
+ *   free  = the machine's or cgroup's memory - the engine - the page cache - what each process takes beside its state
  *   share = min(half of the memory, free) / processes
  *
  * 1. No task gets more than a quarter of the memory, because other programs may use the machine too.
@@ -21,6 +21,8 @@ const UNITS = { KB: 2 ** 10, MB: 2 ** 20, GB: 2 ** 30 } as const;
 
 /** The engine of a small node under load, with the pages of the programs that must stay in memory. */
 const ENGINE_BYTES = 240 * MIB;
+/** What has been spilled or logged counts against a cgroup's limit until the disk has it. */
+const PAGE_CACHE_BYTES = 64 * MIB;
 /** An interpreter with its batches, and the same with DuckDB. */
 const PYTHON_PROCESS_BYTES = 48 * MIB;
 const QUERY_PROCESS_BYTES = 144 * MIB;
@@ -73,7 +75,8 @@ export class MemoryBudget {
 /** The limits for each process of each of `users`. */
 export function divideMemory(nodeBytes: number, users: readonly MemoryUser[]): MemoryLimits[] {
   const processes = processesOf(users);
-  const freeForEach = Math.max(SHARE_BYTES_MIN, (nodeBytes - reservedBytes(users)) / processes);
+  const free = nodeBytes - reservedBytes(users) - PAGE_CACHE_BYTES;
+  const freeForEach = Math.max(SHARE_BYTES_MIN, free / processes);
   const share = Math.min(nodeBytes / 2 / processes, freeForEach);
 
   return users.map(({ processes, hasQuery, setting }) => {

@@ -57,6 +57,16 @@ def block_of(columns):
 class Speedups(unittest.TestCase):
     @mock.patch.object(input_formats, 'cores', lambda: 3)
     @mock.patch.object(input_formats, 'PART_BYTES', 1 << 13)
+    def test_a_small_node_reads_a_batch_on_one_thread(self):
+        plan = compile_query('SELECT n, count(*) FROM t GROUP BY n', {'t': Table({'n': 'int64'})})
+        data = b''.join(b'{"n":%d}\n' % n for n in range(20_000))
+        for mebibytes, expected in ((128, 1), (256, 3)):
+            with closing(View(plan, memory_limit=mebibytes << 20)) as view, threads_of('read_json') as threads:
+                view.absorb('t', data, JSON_LINES, may_reorder=True)
+            self.assertEqual(threads, [expected])
+
+    @mock.patch.object(input_formats, 'cores', lambda: 3)
+    @mock.patch.object(input_formats, 'PART_BYTES', 1 << 13)
     def test_an_ordered_batch_is_staged_only_if_threads_would_reorder_what_it_inserts(self):
         for query, staged in (
             ('SELECT list(n) AS ns FROM t WHERE n % 5 > 0', 0),

@@ -370,8 +370,10 @@ def size_of(blocks: Blocks) -> int:
     return sum(map(len, blocks))
 
 
-def threads_for(blocks: Blocks, input_format: Format) -> int:
-    """How many threads can share a batch."""
+def threads_for(database: Database, blocks: Blocks, input_format: Format) -> int:
+    """How many threads can share a batch. Each has buffers that cannot spill, so a small node uses one."""
+    if database.is_short_of_memory:
+        return 1
     size = size_of(blocks) * (_PARQUET_DENSITY if isinstance(input_format, Parquet) else 1)
     return min(cores(), THREADS_MAX, size // (_PARTS_PER_THREAD * PART_BYTES) + 1)
 

@@ -157,7 +157,7 @@ class Batch:
 
     def _stage(self, blocks: Blocks, is_strict: bool = False, has_odd_members: bool = False) -> int:
         database = self._database
-        threads = threads_for(blocks, self._format)
+        threads = threads_for(database, blocks, self._format)
         if is_strict:
             unusual = self.check.conditions(self._format)
         else:

@@ -67,7 +67,7 @@ class Intake:
     def prepare(self, blocks: Blocks, threads: int, may_reorder: bool) -> bool:
         """Sets the threads until the next batch. True if one statement can read this batch and insert it."""
         spec = self._spec
-        if threads > 1 and not self._database.is_short_of_memory:
+        if threads > 1:
             reuse_freed_memory()
         # Rows that go straight to the result must keep the order of the input, which a parallel join would lose.
         has_results = any(store == RESULT for store, _ in spec.inserts)
@@ -96,7 +96,7 @@ class Intake:
             if check.has_overwritten_input:
                 typed = rows.read(database, blocks, unusual)
             statement = bind(query, self._parameters(f'(FROM ({typed}) WHERE problem IS NULL)'))
-            threads = threads_for(blocks, input_format) if self._keeps_order else 1
+            threads = threads_for(database, blocks, input_format) if self._keeps_order else 1
             with checking_every_row(database), database.at_least(threads):
                 count = self._state.stores[store].insert(statement, self._state.progress.step)
         except DuckError as error:

@@ -122,7 +122,7 @@ class ViewInput:
             intake = self._intakes[index]
             may_reorder = may_reorder and not self._plan.needs_order
             # A small batch must not take the threads from the flush of the large ones before it.
-            self._threads = max(threads_for(blocks, format), self._threads if may_reorder else 0)
+            self._threads = max(threads_for(self._database, blocks, format), self._threads if may_reorder else 0)
             is_direct = intake.prepare(blocks, self._threads, may_reorder)
             if not self._defers(index) and self._insert_unstaged(index, blocks, format, check, is_direct):
                 self._state.compact()
