@@ -15,10 +15,6 @@ import type { WarningRow } from './warning-row.ts';
 import { pythonWarnings } from './warning-table-python.ts';
 
 export const warningTable = {
-  READS_ALL_FILES: {
-    kind: 'speed',
-    says: 'this run reads all files, because again=new-files in COPY or to() does not apply to an output with keep=last; to read only new files, name the output with -o',
-  },
   ONE_READER: {
     kind: 'speed',
     says: 'the first task of {name} still gets all records, because a step keeps state in its own variables',

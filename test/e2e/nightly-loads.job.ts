@@ -183,13 +183,13 @@ test.serial('again=new-files is refused beside an output that needs all files', 
   const place = new Place(t);
   const url = 'sqlite:shop.db/days?again=new-files';
   place.write('in/1.csv', 'day,amount\nmon,1\n');
-  place.write('load.sql', `COPY (${QUERY}) TO '${url}'; COPY (${TOTALS}) TO '${UPSERTED}'`);
+  place.write('load.sql', `COPY (${QUERY}) TO 'all.csv'; COPY (${TOTALS}) TO '${UPSERTED}'`);
   place.write(
     'load.py',
     `import rainstorm\nrows = rainstorm.csv('in/1.csv')\nrows.to('${url}')\nrows.to('all.csv')\nrainstorm.run()\n`,
   );
   for (const [script, reason] of [
-    ['load.sql', /days has again=new-files, but \S+totals is updated by key/],
+    ['load.sql', /totals has again=new-files, but all.csv does not have that option/],
     ['load.py', /days has again=new-files, but all.csv does not have that option/],
   ] as const) {
     const { code, stderr } = await place.run(['run', script]);
@@ -199,15 +199,16 @@ test.serial('again=new-files is refused beside an output that needs all files', 
   t.false(existsSync(place.path('all.csv')));
 });
 
-test.serial('a COPY that upserts keeps its totals over all files, and says so', async (t) => {
+test.serial('a COPY that upserts keeps the totals of deleted files', async (t) => {
   const place = new Place(t);
-  place.write('load.sql', `COPY (${TOTALS}) TO '${UPSERTED}'`);
+  const appended = 'sqlite:shop.db/days?again=new-files';
+  place.write('load.sql', `COPY (${TOTALS}) TO '${UPSERTED}'; COPY (${QUERY}) TO '${appended}'`);
   for (const amount of [1, 2]) {
     place.write(`in/${amount}.csv`, `day,amount\nmon,${amount}\n`);
-    const { code, stderr } = await place.run(['run', 'load.sql']);
-    t.is(code, 0, stderr);
-    t.regex(stderr, /warning: this run reads all files/);
+    await place.done(t, ['run', 'load.sql']);
+    rmSync(place.path(`in/${amount}.csv`));
   }
+  t.deepEqual(days(place), ['mon', 'mon']);
   t.deepEqual(days(place, 'SELECT day FROM totals WHERE amount = 3'), ['mon']);
 });
 

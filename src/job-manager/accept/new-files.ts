@@ -6,15 +6,9 @@
  * letters. `earlier-state.ts` and `own-variables.ts` pass on its state.
  */
 import { inheritKnownKeys, SeenFiles, storeSeen } from '../../connectors/index.ts';
-import { fault, warning, warningLine } from '../../core/index.ts';
+import { fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import {
-  isUpsert,
-  type JobSpec,
-  readsNewFiles,
-  type SinkSpec,
-  sinkSpecs,
-} from '../../job/index.ts';
+import { type JobSpec, readsNewFiles, type SinkSpec, sinkSpecs } from '../../job/index.ts';
 import { unsupported } from '../../job-compiler/index.ts';
 import { inheritLetters } from '../runs/earlier-letters.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
@@ -24,8 +18,6 @@ import { inheritState, lastRunWithState } from './earlier-state.ts';
 import { type EarlierLoad, sharedSinks } from './loaded-input.ts';
 import { inheritVariables } from './own-variables.ts';
 import { countsAsRead, loadedBy, seenBy } from './seen-by.ts';
-
-const READS_ALL_FILES = warningLine(warning('READS_ALL_FILES', {}));
 
 interface NewRun {
   readonly id: string;
@@ -46,28 +38,26 @@ interface Inherited {
   readonly tables: JoinedTables;
 }
 
-function appendsNewFiles(sink: SinkSpec): boolean {
-  return sink.again === 'new-files' && !isUpsert(sink);
+function takesNewFiles(sink: SinkSpec): boolean {
+  return sink.again === 'new-files';
 }
 
 /**
  * Whether the run skips the files that earlier runs have read. It always does if the command or job file
- * asks for that. If only a script asks, every sink must append: one that upserts or is replaced would lose
- * results.
+ * asks for that. If only a script asks, every sink must: one that is replaced would lose results.
  */
 export function skipsSeenFiles(spec: JobSpec, written: JobSpec): boolean {
-  return readsNewFiles(written) || sinkSpecs(spec).every(appendsNewFiles);
+  return readsNewFiles(written) || sinkSpecs(spec).every(takesNewFiles);
 }
 
-/** All sinks get the same files, so one that needs all of them would make another repeat its results. */
-function refuseRepeatedResults(spec: JobSpec): void {
-  const appending = sinkSpecs(spec).find(appendsNewFiles);
-  const other = sinkSpecs(spec).find((sink) => !appendsNewFiles(sink));
-  if (appending === undefined || other === undefined) return;
-  const reason = isUpsert(other) ? 'is updated by key' : 'does not have that option';
+/** All sinks get the same files, so one that needs all of them would make another repeat or lose results. */
+function refuseMixedSinks(spec: JobSpec): void {
+  const incremental = sinkSpecs(spec).find(takesNewFiles);
+  const other = sinkSpecs(spec).find((sink) => !takesNewFiles(sink));
+  if (incremental === undefined || other === undefined) return;
   throw unsupported(
     spec,
-    `${appending.file} has again=new-files, but ${other.file} ${reason} and needs all files in each run; write them in separate jobs, or use again=append if no file stays for a second run`,
+    `${incremental.file} has again=new-files, but ${other.file} does not have that option and needs all files in each run; write them in separate jobs, or use again=append if no file stays for a second run`,
   );
 }
 
@@ -78,13 +68,13 @@ export async function inheritHistory(
   isReset: boolean,
 ): Promise<Inherited> {
   const isIncremental = skipsSeenFiles(spec, written);
-  if (!isIncremental) refuseRepeatedResults(spec);
+  if (!isIncremental) refuseMixedSinks(spec);
   if (!isIncremental && requireUnchanged) {
     const problem =
       '--require-unchanged needs a job that reads only new files; add again=new-files to its output, or leave the option out';
     throw fault('USAGE', { problem });
   }
-  const notes = isIncremental || !readsNewFiles(spec) ? [] : [READS_ALL_FILES];
+  const notes: string[] = [];
   const newest = known.named(spec.name).at(0);
   const startOver = async (earlier: EarlierLoad): Promise<Inherited> => {
     if (isIncremental) await storeSeen(fs, id, []);
