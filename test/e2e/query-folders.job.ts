@@ -183,7 +183,10 @@ test.serial(
     const place = new Place(t);
     const run = ['run', 'copy.sql', '--follow', '-o', 'out.jsonl'];
     place.write('in/1.csv', 'id,n\n1,5\n');
-    place.write('copy.sql', "SELECT id, n FROM source('in', types := {n: 'BIGINT'})");
+    place.write(
+      'copy.sql',
+      "SELECT id, n, tip FROM source('in', types := {n: 'BIGINT', tip: 'BOOLEAN'})",
+    );
     const running = place.start(run);
     await place.untilLines(1, 'out.jsonl');
     place.write('in/2.csv', 'id,m\n2,7\n');
@@ -254,12 +257,14 @@ test.serial(
     const night = (text: string) => place.write('in/export.jsonl', text);
     place.write('load.sql', "SELECT id, n FROM source('in', types := {n: 'BIGINT'})");
     const load = ['run', 'load.sql', '-o', 'sqlite:shop.db/t?again=new-files', '--load-changed'];
-    night('{"id":1,"n":5}\n{"id":2,"n":6}\n');
+    night('{"id":1,"n":5,"tip":true}\n{"id":2,"n":6,"tip":true}\n{"id":0,"n":4}\n');
     await place.done(t, load);
     rmSync(place.path('in/export.jsonl'));
     place.write('in/one.jsonl', '{"id":3,"n":7}\n');
     await place.done(t, load);
     rmSync(place.path('in/one.jsonl'));
+    night('{"id":6,"n":1,"paid":true}\n{"id":7,"n":1,"paid":true}\n'); // `tip` was sparse
+    await place.done(t, load);
     night('{"id":4,"m":8}\n{"id":5,"m":9}\n');
     const { code, stderr } = await place.run(load);
     t.is(code, 2, stderr);

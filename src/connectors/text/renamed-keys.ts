@@ -26,6 +26,8 @@ const SCAN_BYTES = 256 * 1024;
 const FILES_MAX = 1000;
 /** New files are compared with so many of those that earlier runs have loaded. */
 const LOADED_FILES_MAX = 10;
+/** The stored keys are those of about so many rows. */
+const STORED_ROWS_MAX = 1000;
 
 interface Listed {
   readonly name: string;
@@ -51,7 +53,7 @@ export interface OpenFile {
 }
 
 export interface KnownKeys {
-  /** The first rows of a file that the job or an earlier run has read; null if there is none. */
+  /** The keys that all rows of an earlier file had, and then those that any had; null if none are stored. */
   read(): Promise<readonly RowKeys[] | null>;
   store?(rows: readonly RowKeys[]): Promise<void>;
 }
@@ -74,7 +76,7 @@ export class RenamedKeys<File extends Listed> {
   readonly #parents = new Set<string>();
   readonly #disproved = new Set<string>();
   #reference: Head<File> | null = null;
-  /** The stored first rows of an earlier file, if none was left to be the reference. */
+  /** The stored keys of an earlier file, if none was left to be the reference. */
   #deleted: readonly RowKeys[] | null = null;
   #hasStored = false;
 
@@ -124,13 +126,19 @@ export class RenamedKeys<File extends Listed> {
         this.#disproved.add(JSON.stringify(rename));
       }
     }
-    await this.#store(reference.rows.length > 1 ? reference : head);
+    const stored = reference.rows.length > 1 ? reference : head;
+    await this.#store(stored, stored === head ? open : undefined);
     return true;
   }
 
-  async #store({ rows }: Head<File>): Promise<void> {
-    if (this.#hasStored || rows.length < 2) return;
-    await this.#options.known?.store?.(rows);
+  async #store({ file, rows }: Head<File>, open?: OpenFile): Promise<void> {
+    const { known } = this.#options;
+    if (known?.store === undefined || this.#hasStored || rows.length < 2) return;
+    const sample = [...rows];
+    await this.#readRows(file, SCAN_BYTES, (row) => sample.push(row) < STORED_ROWS_MAX, open);
+    const any = new Map(sample.flatMap((row) => [...row]));
+    const always = new Map([...rows[0]].filter(([key]) => sample.every((row) => row.has(key))));
+    await known.store([always, any]);
     this.#hasStored = true;
   }
 
