@@ -43,8 +43,6 @@ export class Deletions {
   readonly #isExact: boolean;
   readonly #copies: NewCopies;
   readonly #written: WrittenColumns;
-  /** The columns that have been reset, and would be the user's if no job had written them. */
-  readonly #reset = new Set<string>();
   #hasPending = false;
   /** The columns that a row has lacked while they counted as the user's. Null unless the table has kept its rows for a new copy. */
   #leftAlone: Set<string> | null = null;
@@ -108,7 +106,7 @@ export class Deletions {
         this.#leftAlone.add(column.name);
         continue;
       }
-      if (this.#mayBeOfUser(column)) this.#reset.add(column.name);
+      if (this.#mayBeOfUser(column)) await this.#written.beforeReset(column.name);
       await this.#table.pending.reset(lacking, column.name);
     }
   }
@@ -159,7 +157,7 @@ export class Deletions {
       throw new BeginAgain();
     }
     if (this.#hasPending) await this.#yielding(() => this.#table.pending.apply());
-    await this.#written.store(this.#reset);
+    await this.#written.store();
   }
 
   /** Any other column is the job's, whether or not a row has had it. A load replaces whole rows. */

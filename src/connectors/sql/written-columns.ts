@@ -14,6 +14,7 @@ import { ownsRows, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
 import type { SqlTable } from './sql-table.ts';
+import { quoteName } from './statements.ts';
 
 type Context = ConnectorContext<unknown, SinkSpec>;
 
@@ -23,6 +24,8 @@ export class WrittenColumns {
   readonly #row: string;
   /** The current transaction is the job's first. */
   #isFirst = false;
+  /** Whether each column that the job's first transaction has reset had any value. */
+  readonly #hadValues = new Map<string, boolean>();
   /** As of the last commit; null until the first transaction. */
   #stored: ReadonlySet<string> | null = null;
   /** What the current transaction has stored; null if nothing. */
@@ -41,6 +44,7 @@ export class WrittenColumns {
   /** Call it at the start of each transaction. The job before may write until the first one commits. */
   async begin({ isFirst }: { readonly isFirst: boolean }): Promise<void> {
     this.#isFirst = isFirst;
+    this.#hadValues.clear();
     this.#copied = null;
     this.#pending = null;
     if (this.#stored === null || isFirst) this.#stored = await this.#read();
@@ -68,9 +72,17 @@ export class WrittenColumns {
     this.#copied?.add(name);
   }
 
-  /** Call it before each commit. @param reset the columns that a new copy has reset, although they may be the user's */
-  async store(reset: ReadonlySet<string>): Promise<void> {
-    const [abandoned] = this.#isFirst ? reset.difference(this.#copied ?? new Set()) : [];
+  /** Call it before a new copy resets a column that would be the user's if no job had written it. */
+  async beforeReset(name: string): Promise<void> {
+    if (!this.#isFirst || this.#hadValues.has(name)) return;
+    const sql = `SELECT 1 FROM ${this.#table.name} WHERE ${quoteName(name)} IS NOT NULL LIMIT 1`;
+    this.#hadValues.set(name, (await this.#table.query(sql)).length > 0);
+  }
+
+  /** Call it before each commit. */
+  async store(): Promise<void> {
+    const [abandoned] =
+      this.#hadValues.entries().find(([name, had]) => had && !this.#copied?.has(name)) ?? [];
     if (abandoned !== undefined) throw await this.#refusal(abandoned);
     if (this.#copied !== null) {
       await this.#write(this.#copied);
@@ -90,7 +102,7 @@ export class WrittenColumns {
     const forget = `DELETE FROM ${this.#table.progress} WHERE writer = '${this.#row.replaceAll("'", "''")}'`;
     return failed(
       this.#context,
-      `the previous job wrote the column '${column}', and no row of this one has it; to clear the column, write nulls to it; to keep its values, run ${forget}`,
+      `the previous job wrote the column '${column}', and no row of this one has it; to clear it, set it to null in the table or in the job's results; to keep its values, run ${forget}`,
     );
   }
 

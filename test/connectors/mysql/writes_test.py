@@ -131,6 +131,8 @@ class NewCopies(WritesCase):
         self.sql('UPDATE t SET own = 5')
         self.write(self.job('new'), [{'id': 1}, {'id': 2, 'b': None}], truncates=True)
         self.assertEqual(self.selected()[0], (1, 1, None, 1, 5))
+        self.write(self.job('new'), [{'id': 1}], truncates=True)  # it has no value to lose
+        self.write(self.job('new'), [{'id': 1, 'b': 1}], truncates=True)
         self.sql('UPDATE t SET b = 6')
         sink = self.job('new')
         with self.assertRaisesRegex(ConnectorError, "the column 'b'") as refusal:

@@ -129,6 +129,8 @@ export function newCopyCases(dialect: Dialect): Record<string, Case> {
         return db.sql('SELECT * FROM heir WHERE id = 1');
       };
       t.deepEqual(await restart({ id: 1 }, { id: 2, b: null }), ['1|old|NULL|rival|mine']);
+      t.deepEqual(await restart({ id: 1 }), ['1|old|NULL|rival|mine'], 'it has no value to lose');
+      await restart({ id: 1, b: 'new' });
       await db.sql("UPDATE heir SET b = 'mine'");
       const { message } = await t.throwsAsync(restart({ id: 1 }), { message: /the column 'b'/ });
       await db.sql(message.slice(message.indexOf('DELETE')));

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 
 from rainstorm.connectors import Batch, ConnectorError, Context, SinkInfo
 
@@ -113,7 +114,8 @@ class Writer:
             self._changes = TableChanges(session, self.target, tables)
             self._finishing = self._changes.finish()
         progress = Progress(session, self._context)
-        self._changes.apply(batch, self._written.store(progress, self.target, batch, lambda: self._has_rows(session)))
+        written = self._written.store(progress, self.target, batch, partial(self._has_rows, session))
+        self._changes.apply(batch, written)
 
     def finish(self) -> bool:
         """Take the next step towards the commit, and return whether there are more. Raises RejectedRows."""
@@ -122,8 +124,8 @@ class Writer:
             self._changes = None
         return has_more
 
-    def _has_rows(self, session: Session) -> bool:
-        return bool(session.run(f'SELECT 1 FROM {self._name} LIMIT 1'))
+    def _has_rows(self, session: Session, condition: str = 'TRUE') -> bool:
+        return bool(session.run(f'SELECT 1 FROM {self._name} WHERE {condition} LIMIT 1'))
 
     def _refresh(self, session: Session) -> Table | None:
         """Reading the catalog costs more than a small batch, so this does it only after the table has changed."""

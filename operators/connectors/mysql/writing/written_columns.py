@@ -16,6 +16,7 @@ from collections.abc import Callable
 
 from rainstorm.connectors import Batch, ConnectorError
 
+from ..address import quote
 from ..catalog import Column
 from .progress import Progress
 from .schema import is_own
@@ -44,8 +45,11 @@ class WrittenColumns:
             self._copied |= _among_fields(_tracked(target), batch)
             self._has_copied_rows |= bool(batch.rows)
 
-    def store(self, progress: Progress, target: Target, batch: Batch, has_rows: Callable[[], bool]) -> set[Column]:
-        """Call it in the transaction, for each part. Returns the job's columns, which a truncation must reset."""
+    def store(self, progress: Progress, target: Target, batch: Batch, has_rows: Callable[[str], bool]) -> set[Column]:
+        """Call it in the transaction, for each part. Returns the job's columns, which a truncation must reset.
+
+        `has_rows` tests whether any row of the table meets a condition.
+        """
         tracked = _tracked(target)
         if not tracked:
             return set(target.table.columns)
@@ -53,7 +57,7 @@ class WrittenColumns:
         before = progress.columns() if self._stored is None else self._stored
         is_inherited = is_holder and batch.number == 1 and self._stored is None and bool(before)
         # The user may have created the table again, and given its columns another purpose.
-        if batch.truncates or (is_inherited and not has_rows()):
+        if batch.truncates or (is_inherited and not has_rows('TRUE')):
             after = set(self._copied or _among_fields(tracked, batch))
         else:
             after = before | _among_fields(tracked - before, batch)
@@ -64,12 +68,13 @@ class WrittenColumns:
             if batch.is_maintained or target.details[target.columns[name].name].has_default
         }
         abandoned = unwritten & before if batch.number == 1 and batch.truncates and self._has_copied_rows else set()
-        if abandoned and has_rows():
-            raise ConnectorError(
-                f"the previous job wrote the column '{target.columns[min(abandoned)].name}', and no row of this one "
-                'has it; to clear the column, write nulls to it; to keep its values, '
-                f'run {progress.forgetting_columns()}'
-            )
+        for column in (target.columns[name].name for name in sorted(abandoned)):
+            if has_rows(f'{quote(column)} IS NOT NULL'):
+                raise ConnectorError(
+                    f"the previous job wrote the column '{column}', and no row of this one has it; to clear it, set "
+                    "it to null in the table or in the job's results; to keep its values, "
+                    f'run {progress.forgetting_columns()}'
+                )
         if after != before:
             progress.set_columns(after)
         self._stored = after
