@@ -40,6 +40,7 @@ import {
 import { outputLength } from '../../output-files/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import { consumedInput, isRereading } from './consumed-input.ts';
+import { findingsOf } from './row-holders.ts';
 
 const NEWLINE = 10;
 /** A running job may trim a source log while it is being read. That is rare, so a few attempts suffice. */
@@ -107,8 +108,11 @@ export async function hasUnusedOverwrite(fs: FileSystem, plan: JobPlan): Promise
 
 /** The jobs that may own the table. Until this job's first transaction, that includes its predecessors. */
 async function ownersOf(fs: FileSystem, output: JobSink): Promise<string[]> {
-  const { ownedBy = output.id, previousOwners = [] } = output.sink;
-  return (await readDelivery(fs, output)).delivered > 0 ? [ownedBy] : [...previousOwners, ownedBy];
+  const { ownedBy = output.id, previousOwners, connector } = output.sink;
+  if ((await readDelivery(fs, output)).delivered > 0) return [ownedBy];
+  // A plug-in takes a table with its first batch, not when it connects.
+  const found = connector?.plugin === undefined ? undefined : findingsOf(output.sink).owner;
+  return [...(previousOwners ?? (found === undefined ? [] : [found.id])), ownedBy];
 }
 
 /** How many rows the job may have written, including a batch whose delivery is unconfirmed. */

@@ -158,6 +158,24 @@ class Jobs(JobCase):
         self.sql('ALTER TABLE t MODIFY n DECIMAL(12,2)', "INSERT INTO t VALUES (3, 25000, '')")
         self.wait_for_rows('total', [(25015,)])
 
+    def test_an_edit_takes_the_table_that_a_failed_restart_never_got(self):
+        self.sql('CREATE TABLE t (id INT PRIMARY KEY)', 'INSERT INTO t VALUES (1)')
+        self.sql('CREATE TABLE own (odd INT PRIMARY KEY, total INT, n INT)')
+
+        def run(column, *options):
+            query = f"SELECT id % 2 AS odd, sum(id) AS total{column} FROM '{self.url}/t' GROUP BY 1"
+            (self.folder / 'job.sql').write_text(query)
+            self.start('run', 'job.sql', '--follow', '-o', f'{self.url}/own', *options)
+
+        run(', count(*) AS n')
+        self.wait_for_rows('own', [(1, 1, 1)])
+        self.kill(self.job)
+        run('', '--restart')
+        self.wait_until(lambda: self.job.poll() is not None)
+        self.assertIn("wrote the column 'n'", (self.folder / 'stderr').read_text())
+        run(', NULL AS n')
+        self.wait_for_rows('own', [(1, 1, None)])
+
     def test_a_query_with_a_star_gets_a_column_that_is_added_with_a_default(self):
         self.sql('CREATE TABLE t (id INT PRIMARY KEY)', 'INSERT INTO t VALUES (1), (2)')
         self.start('sql', f"FROM '{self.url}/t' WHERE id > 1", '--follow', '-o', f'{self.url}/kept')
