@@ -38,6 +38,8 @@ FOR_CHANGES = (
     'in_clause',
     'window_self_join',
 )
+# These narrow the keys and values of a sort to the range that they have, which halves the time of a large one.
+_FOR_SORTING = ('statistics_propagation', 'compressed_materialization')
 _known: list[str] = []
 
 
@@ -51,17 +53,22 @@ def allow_optimizers(database: Database, names: Collection[str] | None) -> None:
 
 def keeping_order(database: Database) -> AbstractContextManager[None]:
     """Keeps a long IN list from becoming a join, after which several threads would insert rows in any order."""
-    return _without(database, 'in_clause')
+    return _allowing(database, set(FOR_CHANGES) - {'in_clause'})
 
 
 def checking_every_row(database: Database) -> AbstractContextManager[None]:
     """Keeps a query's own filter from dropping rows before their values have been checked."""
-    return _without(database, 'filter_pushdown')
+    return _allowing(database, set(FOR_CHANGES) - {'filter_pushdown'})
+
+
+def sorting_many_rows(database: Database) -> AbstractContextManager[None]:
+    """For statements that run at once. Their plans rely on the present rows, so they must not be kept."""
+    return _allowing(database, (*FOR_CHANGES, *_FOR_SORTING))
 
 
 @contextmanager
-def _without(database: Database, name: str) -> Iterator[None]:
-    allow_optimizers(database, set(FOR_CHANGES) - {name})
+def _allowing(database: Database, names: Collection[str]) -> Iterator[None]:
+    allow_optimizers(database, names)
     try:
         yield
     finally:

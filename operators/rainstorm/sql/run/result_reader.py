@@ -13,10 +13,12 @@ counts the results that have left, so that a restored view resumes with the next
 from __future__ import annotations
 
 from collections.abc import Collection, Generator, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext
 
 from ..._dataclass import replace
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
+from ..duckdb.optimizers import sorting_many_rows
 from ..duckdb.text import commas, variable
 from ..plan import RESULT, Plan
 from ..read.csv_results import CSV, csv_row
@@ -132,7 +134,16 @@ class ResultReader:
 
     def _numbered_lines(self, output: int, form: ResultForm) -> NumberedLines:
         row = self.encoded_row(output, form.encoding)
-        return NumberedLines(self._database, self._lines_query(output, form, row), output, form.encoding if row else '')
+        query = self._lines_query(output, form, row)
+        with self._sorting(output):
+            return NumberedLines(self._database, query, output, form.encoding if row else '')
+
+    def _sorting(self, output: int) -> AbstractContextManager[None]:
+        """For numbering the results of an output, which sorts all of them if it has an ORDER BY."""
+        if not self._outputs[output].order:
+            return nullcontext()
+        self._state.await_compactions()
+        return sorting_many_rows(self._database)
 
     def encoded_row(self, output: int, encoding: str) -> str | None:
         """An expression for a result as a line in this encoding. None if it goes as JSON."""
@@ -155,7 +166,8 @@ class ResultReader:
         if (columns := stored_columns(self._database, plan, rows, form.partition_by)) is None:
             return None
         order = order_clause(plan, form.times, progress.sent is not None)
-        return NumberedRows(self._database, plan, output, columns, rows, order, form.partition_by)
+        with self._sorting(output):
+            return NumberedRows(self._database, plan, output, columns, rows, order, form.partition_by)
 
     def changed_outputs(self) -> list[int]:
         """The outputs that may have results. With two outputs or many rows, asking costs more than it could save."""

@@ -187,6 +187,11 @@ class State:
             for store in self.stores.values():  # later ones have the retractions of those rows
                 store.expect_shrinking()
 
+    def await_compactions(self) -> None:
+        """Call this before allowing further optimizers. That setting is global, and a compaction may fail with them."""
+        for store in self.stores.values():
+            store.await_compaction()
+
     def cancel_compactions(self) -> None:
         for store in self.stores.values():
             store.cancel_compaction()

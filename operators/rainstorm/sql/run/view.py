@@ -163,8 +163,7 @@ class View(ViewInput):
         # In the first flush no side of a join is known to be small, so DuckDB gets all of its optimizers.
         is_bulk = self._plan.is_whole or (START in state.progress.causes and bool(self._plan.statements))
         if is_bulk:
-            for store in state.stores.values():  # the setting is global, and DuckDB can fail to plan a compaction
-                store.await_compaction()
+            state.await_compactions()
             allow_optimizers(self._database, None)
         first = self._table_statements
         others = [n for n in range(len(self._plan.statements)) if n not in first]
