@@ -6,7 +6,8 @@ from contextlib import closing
 from unittest import mock
 
 from rainstorm.sql.api import JSON_LINES, Table, View, compile_query
-from rainstorm.sql.run import state, view
+from rainstorm.sql.duckdb import optimizers
+from rainstorm.sql.run import state, stores, view
 from sql_model.trial import Trial
 
 JOIN = 'SELECT a.id, b.v FROM a JOIN b USING (k)'
@@ -88,6 +89,42 @@ class Parts(unittest.TestCase):
         current.close()
         self.assertEqual(sorted(found), list(range(30)))
         self.assertEqual([n % 3 for n in found], [0] * 10 + [1] * 10 + [2] * 10)
+
+    def test_a_sort_continues_in_the_order_that_it_has_without_narrowed_values(self):
+        columns = {'n': 'int64', 'text': 'string', 'small': 'int64', 'day': 'date'}
+        texts = [None, '', 'a', 'A', 'a\0', 'ab', 'é', 'b ']
+        days = [None, '1969-12-31', '2026-01-01']
+        rows = [{'n': n, 'text': texts[n % 8], 'small': n % 5 - 2, 'day': days[n % 3]} for n in range(40)]
+        data = ''.join(f'{json.dumps(row)}\n' for row in rows).encode()
+
+        def results(plan):
+            with closing(View(plan)) as running:
+                running.absorb('t', data, JSON_LINES)
+                running.end('t')
+                running.flush(in_parts=True)
+                running.stop_logging_flush()
+                found = b''
+                while running.has_parts:
+                    found += b''.join(lines.data for lines in running.results('rows'))
+                return found.splitlines()
+
+        for order in ('text', 'text DESC NULLS FIRST', 'text COLLATE nocase', 'small DESC, day', 'day NULLS FIRST'):
+            plan = compile_query(f'FROM t ORDER BY {order}', {'t': Table(columns)})
+            with mock.patch.object(optimizers, '_FOR_SORTING', ()):
+                expected = results(plan)
+            self.assertEqual(len(expected), len(rows))
+            self.assertEqual(results(plan), expected, order)
+
+    def test_rows_that_wait_to_be_sorted_are_neither_compacted_nor_worth_a_snapshot(self):
+        plan = compile_query('FROM t ORDER BY n', {'t': Table({'n': 'int64'})})
+        compacting = mock.patch.object(stores.StoredRows, '_compact')
+        with closing(View(plan, slack=0)) as running, compacting as compact:
+            for _ in range(2):
+                running.absorb('t', b'{"n":1}\n' * 50_000, JSON_LINES)
+                running.flush()
+                running.checkpoint()
+                self.assertTrue(running.is_loading)
+            compact.assert_not_called()
 
     def test_the_input_is_freed_before_the_last_results_leave_and_needs_no_snapshot(self):
         plan = compile_query('SELECT lag(n) OVER (ORDER BY n) AS n FROM t', {'t': Table({'n': 'int64'})})

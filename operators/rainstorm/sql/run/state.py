@@ -144,7 +144,8 @@ class State:
             self._next_merge = progress.logged + MERGE_STEPS
         self.clear_spent()
         for name, store in self.stores.items():
-            if not self.is_spent(name, progress):
+            has_only_needed_rows = name == RESULT and not progress.released
+            if not (has_only_needed_rows or self.is_spent(name, progress)):
                 store.compact_if_due(self._slack_of(name, follows_flush, merges), boundaries, values, is_pinned)
                 if merges:
                     store.merge_hot_keys(boundaries)

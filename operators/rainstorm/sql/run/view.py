@@ -244,8 +244,12 @@ class View(ViewInput):
     @property
     def _has_results(self) -> bool:
         progress = self._state.progress
-        is_sorting = self._plan.order and not all(table.had_ended for table in progress.tables)
-        return not is_sorting and progress.unreleased > 0 and progress.released != progress.flushed
+        return not self._is_sorting and progress.unreleased > 0 and progress.released != progress.flushed
+
+    @property
+    def _is_sorting(self) -> bool:
+        """Whether the results wait for the end of the input, because of an ORDER BY."""
+        return bool(self._plan.order) and not all(table.had_ended for table in self._state.progress.tables)
 
     @property
     def has_begun_results(self) -> bool:
@@ -331,8 +335,8 @@ class View(ViewInput):
     @property
     def is_loading(self) -> bool:
         """Whether a snapshot would only repeat the changelog of a large load, and soon be outdated."""
-        is_large_load = (not self._state.progress.flushed or self.has_parts) and self._state.has_compact_log
-        return is_large_load or self._is_ending
+        is_load = not self._state.progress.flushed or self._is_sorting or self.has_parts
+        return (is_load and self._state.has_compact_log) or self._is_ending
 
     @property
     def _is_ending(self) -> bool:
