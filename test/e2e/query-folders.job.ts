@@ -183,10 +183,7 @@ test.serial(
     const place = new Place(t);
     const run = ['run', 'copy.sql', '--follow', '-o', 'out.jsonl'];
     place.write('in/1.csv', 'id,n\n1,5\n');
-    place.write(
-      'copy.sql',
-      "SELECT id, n, tip FROM source('in', types := {n: 'BIGINT', tip: 'BOOLEAN'})",
-    );
+    place.write('copy.sql', "SELECT id, n FROM 'in'");
     const running = place.start(run);
     await place.untilLines(1, 'out.jsonl');
     place.write('in/2.csv', 'id,m\n2,7\n');
@@ -255,7 +252,10 @@ test.serial(
   async (t) => {
     const place = new Place(t);
     const night = (text: string) => place.write('in/export.jsonl', text);
-    place.write('load.sql', "SELECT id, n FROM source('in', types := {n: 'BIGINT'})");
+    place.write(
+      'load.sql',
+      "SELECT id, n, tip FROM source('in', types := {n: 'BIGINT', tip: 'BOOLEAN'})",
+    );
     const load = ['run', 'load.sql', '-o', 'sqlite:shop.db/t?again=new-files', '--load-changed'];
     night('{"id":1,"n":5,"tip":true}\n{"id":2,"n":6,"tip":true}\n{"id":0,"n":4}\n');
     await place.done(t, load);
