@@ -47,6 +47,7 @@ import {
   dropOptions,
   runOfEarlierState,
   seedEarlierState,
+  stateMissing,
   stepsWithState,
 } from './earlier-state.ts';
 import { type FileChoices, InputReview, skippedBy } from './input-review.ts';
@@ -54,6 +55,7 @@ import { checkTotals, missingFiles } from './loaded-input.ts';
 import { inheritHistory } from './new-files.ts';
 import { checkVariables } from './own-variables.ts';
 import { resolveWithState, type StatefulRun, type StateNeed, stateNeed } from './state-needs.ts';
+import { lostFile } from './unrecorded-files.ts';
 
 type Options = ResolveJobOptions & {
   readonly fs: FileSystem;
@@ -120,6 +122,12 @@ export async function resolveRun(
   } else if (hasLoaded && !dropsAll(command, stateful.need.steps)) {
     const lacking = { need: stateful.need, seen, reload };
     notes.push(...(await startWithoutState(fs, { id, spec: resolved.spec }, lacking)));
+  } else if (previous !== null && !mayStartOver && !dropsAll(command, stateful.need.steps)) {
+    const lost = await lostFile(fs, previous, listedJob);
+    if (lost !== null) {
+      const problem = `they kept no state, and their file ${lost} is gone; put it back, or pass ${dropOptions(stateful.need.steps)} once to start with empty state`;
+      throw stateMissing(resolved.spec, problem, { reload, saved: null });
+    }
   }
   const continuing = {
     ...run,
