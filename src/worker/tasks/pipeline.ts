@@ -48,6 +48,8 @@ export const PIPELINE_BYTES = 6 * 1024 * 1024;
 const BACKLOG_BYTES = 1024 * 1024;
 /** Target size of one batch's answers: far below the limit of a log entry. */
 const ANSWER_BYTES = 8 * 1024 * 1024;
+/** The same for ranges of a local file. Each part of a Parquet row group costs as much to read as all of it. */
+const RANGE_ANSWER_BYTES = 24 * 1024 * 1024;
 /** Bytes of output that may await their log entry before the task stops taking input. */
 const STAGED_BYTES_MAX = 64 * 1024 * 1024;
 /** Records per batch before the first answer. */
@@ -103,6 +105,7 @@ export class Pipeline {
   #unanswered = 0;
   /** bytes of answers per input, by the batches so far; null before the first */
   #answerBytes: number | null = null;
+  #answerBytesMax = ANSWER_BYTES;
   /** Inputs, and then staged batches, whose answer continues in a later batch (P6). */
   #continuedInputs = 0;
   readonly #continued: Placement[] = [];
@@ -140,7 +143,7 @@ export class Pipeline {
     const fitting =
       this.#answerBytes === null
         ? (this.#options.operator.firstTuples ?? FIRST_TUPLES)
-        : Math.floor(ANSWER_BYTES / this.#answerBytes);
+        : Math.floor(this.#answerBytesMax / this.#answerBytes);
     return Math.max(1, Math.min(fitting, this.#pace.tuplesMax));
   }
 
@@ -169,6 +172,11 @@ export class Pipeline {
     return this.#running === 0;
   }
 
+  /** The operator has nothing to do, and at most one batch is on its way to the log. */
+  get isAnswered(): boolean {
+    return this.#unanswered === 0 && this.#running <= 1;
+  }
+
   /** Resolves when all that the operator has returned is durable. Does not need the operator. */
   whenGivenIsDurable(): Promise<void> {
     if (this.#givenNotDurable === 0) return Promise.resolve();
@@ -183,6 +191,7 @@ export class Pipeline {
     this.#running += 1;
     this.#bytes += batch.bytes;
     if (batch.isRange) this.#ranges += 1;
+    if (batch.tuples > 0) this.#answerBytesMax = batch.isRange ? RANGE_ANSWER_BYTES : ANSWER_BYTES;
     const given = batch.isForEngine === true ? 0 : batch.tuples;
     const records = batch.isEndMarker === true ? 1 : given;
     this.#pace.given(records);

@@ -25,8 +25,9 @@
  * T8  Where state moves with the keys, a batch waits for the state it needs, and the end waits for
  *     pending handovers and imports (`state-moves.ts`).
  * T9  Each process that restores a query gets a batch, even if no input follows.
- * T10 A query's large flush takes one marker and one commit for each part. Input, the end
- *     and a move of its state wait. The same holds for the history of a `timed` step.
+ * T10 A query's large flush takes one marker and one commit for each part. The query makes one
+ *     part while the previous one is committed. Input, the end and a move of its state wait.
+ *     The same holds for the history of a `timed` step.
  */
 import { type Fault, failpoint } from '../../core/index.ts';
 import { stageSpecOf, type TaskRetries } from '../../job/index.ts';
@@ -427,7 +428,7 @@ export class StageTask implements Task {
     const paused = this.#pausedProducers;
     const isIdle = pipeline.idle;
     this.#catchUp.progressed({ inbox, paused, ports: outputs.ports, markers, isIdle });
-    const marker = markers?.next(isIdle && !this.#isBackpressured(outputs));
+    const marker = markers?.next(pipeline.isAnswered && !this.#isBackpressured(outputs));
     if (marker) pipeline.run(marker);
   }
 

@@ -375,7 +375,9 @@ def threads_for(database: Database, blocks: Blocks, input_format: Format) -> int
     if database.is_short_of_memory:
         return 1
     size = size_of(blocks) * (_PARQUET_DENSITY if isinstance(input_format, Parquet) else 1)
-    return min(cores(), THREADS_MAX, size // (_PARTS_PER_THREAD * PART_BYTES) + 1)
+    threads = min(cores(), THREADS_MAX, size // (_PARTS_PER_THREAD * PART_BYTES) + 1)
+    # Only one thread can read a row group, and DuckDB's idle ones keep a core busy.
+    return min(threads, len(blocks)) if isinstance(input_format, Parquet) else threads
 
 
 def _read_csv(database: Database, blocks: Blocks, columns: str, options: str, may_split: bool) -> str:

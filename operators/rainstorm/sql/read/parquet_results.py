@@ -14,6 +14,7 @@ from ..duckdb.database import Database
 from ..duckdb.text import commas, identifier, literal, variable
 from ..duckdb.types import DuckType, from_duck
 from ..plan import Plan
+from .numbered_results import ConsecutiveRows, name_bytes
 from .results import Lines, json_object, read_lines, written_fields
 
 PARQUET = 'parquet'
@@ -25,10 +26,6 @@ _GROUP_ROWS = 122_880
 _COMMIT_PARTS = 4
 # A line may have to reach a pass-through stage, and a record between stages has at most 16 MiB.
 LINE_BYTES_MAX = 15 << 20
-# Estimates for JSON: the bytes of a value of fixed size, and the quotes, colon and comma around a name.
-_VALUE_BYTES = 8
-_PUNCTUATION_BYTES = 4
-_VARIABLE_SIZE_TYPES = ('VARCHAR', 'BLOB', 'LIST', 'STRUCT')
 # For these types, the engine cannot tell from a row group's bounds that all its rows have one value.
 _UNPARTITIONED_TYPES = ('DOUBLE', 'LIST', 'STRUCT')
 _PLAIN_TYPES = frozenset(
@@ -74,15 +71,6 @@ def _stored_type(duck: DuckType) -> str | None:
     return kind if kind in _PLAIN_TYPES else None
 
 
-def _value_bytes(plan: Plan) -> str:
-    """An expression that estimates the bytes of the values in a row."""
-    sizes = [f'{_VALUE_BYTES * len(plan.columns)}::BIGINT']
-    for _, value, duck in written_fields(plan):
-        if duck[0] in _VARIABLE_SIZE_TYPES:
-            sizes.append(f'coalesce(strlen({value}::VARCHAR), 0)')
-    return ' + '.join(sizes)
-
-
 def _partition_hash(plan: Plan, partition_by: Sequence[str]) -> str | None:
     """An expression that tells partitions apart, if there are any. The engine notices a collision, and mends it."""
     values = []
@@ -93,15 +81,13 @@ def _partition_hash(plan: Plan, partition_by: Sequence[str]) -> str | None:
 
 
 class NumberedRows:
-    """The results of one output, for reading them in parts. The store's rows must not move until it is closed.
+    """The results of one output as row groups, for reading them in parts.
 
     Rows have the same numbers as in `NumberedLines`, so either class can continue where the other has stopped.
 
     Args:
         plan: The plan of this output alone.
         columns: From `stored_columns`.
-        rows: A FROM clause with a WHERE clause.
-        order: An ORDER BY clause, or nothing.
         partition_by: The columns by which the sink divides the results among folders.
     """
 
@@ -111,8 +97,7 @@ class NumberedRows:
         plan: Plan,
         output: int,
         columns: str,
-        rows: str,
-        order: str,
+        rows: ConsecutiveRows,
         partition_by: Sequence[str],
     ) -> None:
         self._database = database
@@ -120,23 +105,12 @@ class NumberedRows:
         self._output = output
         self._columns = columns
         self._partition = _partition_hash(plan, partition_by)
-        measures = f'count(*), min(rowid), max(rowid), avg({_value_bytes(plan)})::BIGINT'
-        ((count, first, last, row_bytes),) = database.rows(f'SELECT {measures} {rows}')
-        self.count: int = count
-        self._row_bytes: int = row_bytes
         self._rows = rows
-        self._first_id: int = first
-        # Parts are ranges of row ids, so the rows are copied unless their ids are consecutive and in order.
-        self._is_copied = count > 0 and (bool(order) or last - first >= count)
-        if self._is_copied:
-            values = commas(value for _, value, _ in written_fields(plan))
-            database.run(f'CREATE OR REPLACE TEMP TABLE lines{output} AS SELECT {values} {rows}{order}')
-            self._rows = f'FROM lines{output} WHERE true'
-            self._first_id = 0
+        self.count = rows.count
 
     def part(self, start: int, size: int) -> list[Lines]:
         """About `size` bytes, before compression, from row `start` on. All pieces must be committed together."""
-        count = 1 + size // self._row_bytes
+        count = 1 + size // self._rows.row_bytes
         if count > _GROUP_ROWS:
             count -= count % _GROUP_ROWS
         if self.count - start <= count + count // 4:  # the rest would be a tiny row group
@@ -153,13 +127,11 @@ class NumberedRows:
                 yield lines
 
     def close(self) -> None:
-        if self._is_copied:
-            self._database.run(f'DROP TABLE lines{self._output}')
+        self._rows.close()
 
     def _read(self, start: int, count: int) -> list[Lines] | None:
         """None if the rows are too long for one line."""
-        first_id = self._first_id + start
-        rows = f'{self._rows} AND rowid >= {variable(first_id)} AND rowid < {variable(first_id + count)}'
+        rows = self._rows.between(start, count)
         partitions = self._partitions(rows, count)
         pieces = [self._as_parquet(partition) for partition in partitions]
         is_too_long = any(len(lines.data) > LINE_BYTES_MAX for lines in pieces)
@@ -187,8 +159,8 @@ class NumberedRows:
         self._database.use_threads(1)  # only one can encode a row group, and several take more processor time
         file = self._database.file
         count = self._database.run(f'COPY (SELECT {self._columns} {rows}) TO {literal(file.path)} ({_OPTIONS})')
-        name_bytes = sum(len(name) + _PUNCTUATION_BYTES for name in self._plan.columns)
-        line = b'%d,%d %s' % (count, count * (self._row_bytes + name_bytes), b2a_base64(file.read()))
+        json_bytes = count * (self._rows.row_bytes + name_bytes(self._plan))
+        line = b'%d,%d %s' % (count, json_bytes, b2a_base64(file.read()))
         return Lines('put', count, line, self._output, PARQUET)
 
 

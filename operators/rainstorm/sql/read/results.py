@@ -23,8 +23,8 @@ from .long_numbers import has_fragile_number, minified
 from .postgres_values import number_json
 
 PIECE_BYTES = 4 << 20
-# An ordinary flush is not cut until it has this many pieces, because cutting it means counting its lines.
-_WHOLE_PIECES = 6
+# The lines of one statement are not cut until they have this size, because cutting them means counting them.
+WHOLE_BYTES = 6 * PIECE_BYTES
 # More rows than these leave DuckDB in several statements, unless their size is known.
 ROWS_AT_ONCE = 100_000
 # A decimal of up to so many digits has 64 bits, and is written four times as fast.
@@ -295,6 +295,12 @@ def check_form(plan: Plan, form: str) -> None:
         raise SqlError('the results of this query have no key, so they cannot be written as upserts')
 
 
+def appended_line(plan: Plan, form: str, row: str | None) -> str:
+    """An expression for the line of a result of an append-only plan. A `row` takes the place of its JSON."""
+    row = row or json_object(written_fields(plan))
+    return f"""'{{"op":"insert","before":null,"after":' || {row} || '}}'""" if form == 'changes' else row
+
+
 def lines_query(
     plan: Plan, form: str, condition: str, times: Sequence[str], is_repeatable: bool, table: str, row: str | None
 ) -> str:
@@ -306,8 +312,7 @@ def lines_query(
     fields = written_fields(plan)
     row = row or json_object(fields)
     if plan.append_only:
-        line = f"""'{{"op":"insert","before":null,"after":' || {row} || '}}'""" if form == 'changes' else row
-        return f'SELECT {line} AS line {rows}{order_clause(plan, times, is_repeatable)}'
+        return f'SELECT {appended_line(plan, form, row)} AS line {rows}{order_clause(plan, times, is_repeatable)}'
     key = key_fields(plan, fields)
     values = [value for _, value, _ in key]
     net = consolidated(f'SELECT {commas(values, f"{row} AS json", "w")} FROM ({rows})', [*values, 'json'])
@@ -367,42 +372,17 @@ def _has_null(values: Sequence[str]) -> str:
 def read_lines(database: Database, query: str, is_small: bool) -> Iterator[Lines]:
     """The lines of a query, which is evaluated before the first piece is returned."""
     if is_small:
-        yield from pieces_of(*_copied(database, query), _WHOLE_PIECES * PIECE_BYTES)
+        yield from pieces_of(*copy_lines(database, query), WHOLE_BYTES)
         return
     count = database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {query}')
     for start in range(0, count, ROWS_AT_ONCE):
         rows = f'FROM lines WHERE rowid >= {start} AND rowid < {start + ROWS_AT_ONCE}'
-        yield from pieces_of(*_copied(database, rows), PIECE_BYTES)
+        yield from pieces_of(*copy_lines(database, rows), PIECE_BYTES)
     database.run('DROP TABLE lines')
 
 
-class NumberedLines:
-    """The lines of one output, for reading them in parts. The query spells rows in `encoding`, or else as JSON."""
-
-    def __init__(self, database: Database, query: str, output: int, encoding: str) -> None:
-        self._database = database
-        self._output = output
-        self._encoding = encoding
-        self.count = database.run(f'CREATE OR REPLACE TEMP TABLE lines{output} AS {query}')
-        self._bytes = int(database.value(f'SELECT coalesce(sum(strlen(line)), 1)::BIGINT FROM lines{output}'))
-
-    def part(self, start: int, size: int) -> Iterator[Lines]:
-        """About `size` bytes from line `start` on."""
-        self._database.use_threads(1)  # several would copy each part twice more, to keep its order
-        end = start + 1 + size * self.count // self._bytes
-        left = 2 * size
-        rows = f'FROM lines{self._output} WHERE rowid >= {start} AND rowid < {end}'
-        for lines in pieces_of(*_copied(self._database, rows), PIECE_BYTES):
-            yield lines.of(self._output, self._encoding)
-            left -= len(lines.data)
-            if left <= 0:
-                return
-
-    def close(self) -> None:
-        self._database.run(f'DROP TABLE lines{self._output}')
-
-
-def _copied(database: Database, query: str) -> tuple[int, bytes]:
+def copy_lines(database: Database, query: str) -> tuple[int, bytes]:
+    """The number of rows of a query with one column, and their text, each with a line feed."""
     options = "FORMAT csv, HEADER false, QUOTE '', ESCAPE '', USE_TMP_FILE false"
     count = database.run(f'COPY ({query}) TO {literal(database.file.path)} ({options})')
     return count, database.file.read() if count else b''

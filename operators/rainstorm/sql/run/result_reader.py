@@ -25,12 +25,13 @@ from ..read.csv_results import CSV, csv_row
 from ..read.empty_columns import has_value
 from ..read.few_results import ROWS_MAX, are_few, read_few
 from ..read.members import column_of_path
+from ..read.numbered_results import ConsecutiveRows, NumberedLines, name_bytes
 from ..read.parquet_results import GROUP_ROWS_MIN, PARQUET, NumberedRows, for_one_commit, stored_columns
 from ..read.results import (
     ROWS_AT_ONCE,
     Lines,
-    NumberedLines,
     ResultForm,
+    appended_line,
     copy_row,
     lines_query,
     null_keys_query,
@@ -68,9 +69,8 @@ class ResultReader:
         for path in paths:
             name = column_of_path(path)
             counts.append(f'count(*) FILTER ({has_value(values[name], parse_type(columns[name]), [path])})')
-        rows = f'FROM {self._plan.rows_of_output(output)} WHERE {self.next_results}'
         with self._state.keeping_plans():
-            (found,) = self._database.rows(f'SELECT {commas(counts)} {rows}')
+            (found,) = self._database.rows(f'SELECT {commas(counts)} {self._next_rows(output)}')
         return {path for path, count in zip(paths, found) if count == 0}
 
     def row_groups_for_one_commit(self, forms: Sequence[ResultForm], part_bytes: int) -> list[Lines]:
@@ -134,9 +134,27 @@ class ResultReader:
 
     def _numbered_lines(self, output: int, form: ResultForm) -> NumberedLines:
         row = self.encoded_row(output, form.encoding)
-        query = self._lines_query(output, form, row)
+        plan = self._outputs[output]
+        if plan.append_only:
+            rows = self._consecutive_results(output, form)
+            line = appended_line(plan, form.kind, row)
+            line_bytes = rows.row_bytes + (0 if row else name_bytes(plan))
+        else:
+            with self._sorting(output):
+                query = self._lines_query(output, form, row)
+                rows = ConsecutiveRows.copied(self._database, output, query, size='strlen(line)')
+            line = 'line'
+            line_bytes = rows.row_bytes
+        return NumberedLines(self._database, rows, line, line_bytes, output, form.encoding if row else '')
+
+    def _consecutive_results(self, output: int, form: ResultForm) -> ConsecutiveRows:
+        plan = self._outputs[output]
+        order = order_clause(plan, form.times, self._state.progress.sent is not None)
         with self._sorting(output):
-            return NumberedLines(self._database, query, output, form.encoding if row else '')
+            return ConsecutiveRows.of_results(self._database, plan, output, self._next_rows(output), order)
+
+    def _next_rows(self, output: int) -> str:
+        return f'FROM {self._plan.rows_of_output(output)} WHERE {self.next_results}'
 
     def _sorting(self, output: int) -> AbstractContextManager[None]:
         """For numbering the results of an output, which sorts all of them if it has an ORDER BY."""
@@ -162,12 +180,10 @@ class ResultReader:
         plan = self._outputs[output]
         if form.encoding != PARQUET or form.kind != 'rows' or progress.unreleased < GROUP_ROWS_MIN:
             return None
-        rows = f'FROM {self._plan.rows_of_output(output)} WHERE {self.next_results}'
-        if (columns := stored_columns(self._database, plan, rows, form.partition_by)) is None:
+        if (columns := stored_columns(self._database, plan, self._next_rows(output), form.partition_by)) is None:
             return None
-        order = order_clause(plan, form.times, progress.sent is not None)
-        with self._sorting(output):
-            return NumberedRows(self._database, plan, output, columns, rows, order, form.partition_by)
+        rows = self._consecutive_results(output, form)
+        return NumberedRows(self._database, plan, output, columns, rows, form.partition_by)
 
     def changed_outputs(self) -> list[int]:
         """The outputs that may have results. With two outputs or many rows, asking costs more than it could save."""
