@@ -27,6 +27,8 @@ from .state import State
 
 # If only parsing may use several threads, the batch must be staged. For a smaller one, that costs more than they save.
 STAGED_BYTES_MIN = 8 << 20
+# Such a batch and its results would get fresh pages from the kernel each time.
+_LARGE_BATCH_BYTES = 2 << 20
 # These operators treat each row by itself, and DuckDB inserts their rows in order on any number of threads.
 _ROW_BY_ROW = frozenset(['SEQ_SCAN', 'FILTER', 'PROJECTION'])
 
@@ -67,7 +69,7 @@ class Intake:
     def prepare(self, blocks: Blocks, threads: int, may_reorder: bool) -> bool:
         """Sets the threads until the next batch. True if one statement can read this batch and insert it."""
         spec = self._spec
-        if threads > 1:
+        if size_of(blocks) >= _LARGE_BATCH_BYTES:
             reuse_freed_memory()
         # Rows that go straight to the result must keep the order of the input, which a parallel join would lose.
         has_results = any(store == RESULT for store, _ in spec.inserts)
