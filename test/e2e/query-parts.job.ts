@@ -7,7 +7,7 @@ import { Place } from './helpers/place.ts';
 
 /** Dies once while it logs a flush, and once while it emits the results. */
 const CRASHING = `import os, rainstorm
-from rainstorm.sql.read import results
+from rainstorm.sql.read import numbered_results
 from rainstorm.sql.run import state, view
 view.PART_BYTES = 2000
 def crash_in(owner, name):
@@ -20,7 +20,7 @@ def crash_in(owner, name):
         return method(*given)
     setattr(owner, name, call)
 crash_in(state.State, '_next_part')
-crash_in(results.NumberedLines, 'part')
+crash_in(numbered_results.NumberedLines, 'part')
 `;
 const numbers = Array.from({ length: 600 }, (_, n) => n);
 
