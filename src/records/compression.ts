@@ -28,6 +28,12 @@ const MAGIC: readonly (readonly [Compression, readonly number[]])[] = [
   ...Array.from({ length: 16 }, (_, i) => ['zstd', [0x50 + i, 0x2a, 0x4d, 0x18]] as const),
 ];
 
+/** By the code of a decoder's error. */
+const REASONS = new Map([
+  ['Z_BUF_ERROR', 'the file is truncated'],
+  ['ERR_TRAILING_JUNK_AFTER_STREAM_END', 'the file is truncated, or has other data after its end'],
+]);
+
 /** What the file that begins with `head` is packed with; null while that is too short to tell. */
 export function compressionOf(head: Uint8Array, isAll: boolean): Compression | null {
   for (const [compression, magic] of MAGIC) {
@@ -103,8 +109,8 @@ export class Decompressor {
   }
 
   #damaged(error: Error): Error {
-    const isCut = (error as NodeJS.ErrnoException).code === 'Z_BUF_ERROR';
-    const reason = isCut ? 'the file is truncated' : `the file is corrupt: ${reasonOf(error)}`;
+    const { code = '' } = error as NodeJS.ErrnoException;
+    const reason = REASONS.get(code) ?? `the file is corrupt: ${reasonOf(error)}`;
     return fault('SOURCE_DAMAGED', { source: this.#source, reason }, error);
   }
 }
@@ -125,6 +131,7 @@ function decoderFor(codec: Codec, zstdWindowLog: number): DecoderStream {
     case 'zstd':
       return zlib.createZstdDecompress({
         ...options,
+        rejectGarbageAfterEnd: true, // otherwise it accepts a file that ends within the signature of a frame
         params: { [zlib.constants.ZSTD_d_windowLogMax]: zstdWindowLog },
       });
   }

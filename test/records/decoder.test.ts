@@ -109,6 +109,20 @@ test('letters of one, two and more bytes a character are read', async (t) => {
   }
 });
 
+test('an archive that ends anywhere within its second member is truncated', async (t) => {
+  for (const compress of [zlib.gzipSync, zlib.zstdCompressSync]) {
+    const first = compress('one\n');
+    const both = Buffer.concat([first, compress('two\n')]);
+    for (const size of [1, first.length, both.length]) {
+      t.is((await decode(both, {}, [size])).toString(), 'one\ntwo\n');
+      for (let length = first.length + 1; length < both.length; length++) {
+        const cut = decode(both.subarray(0, length), {}, [size]);
+        await t.throwsAsync(cut, { code: 'SOURCE_DAMAGED', message: /is truncated/ });
+      }
+    }
+  }
+});
+
 test('an archive that was cut or damaged is an error that says so', async (t) => {
   const text = Buffer.from('some text that is long enough to be packed\n'.repeat(50));
   for (const compressed of [zlib.gzipSync(text), zlib.zstdCompressSync(text)]) {
