@@ -195,16 +195,23 @@ function storedPage(reader: PageReader, header: PageHeader): Uint8Array {
   return stored;
 }
 
-/** Checks the sizes and checksums of the pages of a column chunk without decoding them. */
-export function checkPages(chunk: Uint8Array, values: number): void {
+/** Checks the sizes and checksums of the pages of a column chunk. Returns their compressed parts, undecoded. */
+export function checkPages(chunk: Uint8Array, values: number): Uint8Array[] {
   const reader = { view: viewOf(chunk), offset: 0 };
+  const compressed = [];
   for (let left = values; left > 0;) {
     const header = hyparquet().parquetHeader(reader);
-    storedPage(reader, header);
-    const count = (header.data_page_header ?? header.data_page_header_v2)?.num_values ?? 0;
+    const page = storedPage(reader, header);
+    const second = header.data_page_header_v2;
+    const count = (header.data_page_header ?? second)?.num_values ?? 0;
     if (!(count >= 0 && count <= left)) throw new Error(`a page has ${count} values`);
     left -= count;
+    const levels = second
+      ? second.definition_levels_byte_length + second.repetition_levels_byte_length
+      : 0;
+    if (second?.is_compressed !== false) compressed.push(page.subarray(levels));
   }
+  return compressed;
 }
 
 function countDefined(definitions: Uint32Array): number {

@@ -208,9 +208,11 @@ export class ParquetRows {
     const { columns } = this.#metadata.row_groups[this.#group];
     if (rows > most || !canPassOn(this.#fields, columns, rows)) return null;
     const chunks = await this.#readChunks((length) => bytesOf(spareBytes.take(length)).bytes);
+    const group = decoding(this.#file, () => storedGroup(this.#fields, chunks, rows));
+    if (group === null) return null;
     this.#group += 1;
     this.row = this.#groupAt += rows;
-    return decoding(this.#file, () => storedGroup(this.#fields, chunks, rows));
+    return group;
   }
 
   /** How many rows precede the next large row group after the next row, but at most `most`. */

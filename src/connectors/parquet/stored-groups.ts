@@ -19,6 +19,7 @@ const STORED_BYTES_MAX = 15 * 1024 * 1024;
 const DECOMPRESSED_BYTES_MAX = 128 * 1024 * 1024;
 const TYPES = /^(boolean|u?int\d+|float|double|string|date|timestamp(tz|_ns)?|decimal\(\d+,\d+\))$/;
 const CODECS = ['UNCOMPRESSED', 'SNAPPY', 'GZIP', 'ZSTD', 'LZ4_RAW'];
+const GZIP_FLAGS_AT = 3;
 
 export interface StoredChunk {
   readonly about: ColumnMetaData;
@@ -48,12 +49,21 @@ export function canPassOn(
     used.reduce((total, chunk) => total + Number(chunk?.[key]), 0);
   return (
     stored.every((field, i) => fitsMicroseconds(field, used[i])) &&
-    used.every(
-      (chunk) => CODECS.includes(chunk?.codec ?? '') && Number(chunk?.num_values) === rows,
-    ) &&
+    used.every((chunk) => chunk && isReadable(chunk) && Number(chunk.num_values) === rows) &&
     sum('total_compressed_size') <= STORED_BYTES_MAX &&
     sum('total_uncompressed_size') <= DECOMPRESSED_BYTES_MAX
   );
+}
+
+/** DuckDB splits only the bytes of numbers into streams, and not those of a wide decimal. */
+function isReadable({ codec, type, encodings }: ColumnMetaData): boolean {
+  const isSplit = encodings.includes('BYTE_STREAM_SPLIT');
+  return CODECS.includes(codec) && !(isSplit && type === 'FIXED_LEN_BYTE_ARRAY');
+}
+
+/** DuckDB does not skip the optional fields of a gzip header, such as a file name. */
+function hasGzipFlags(page: Uint8Array): boolean {
+  return page.length > GZIP_FLAGS_AT && page[GZIP_FLAGS_AT] !== 0;
 }
 
 function isPlain({ name, type, flat }: SourceField): boolean {
@@ -73,15 +83,21 @@ function fitsMicroseconds({ flat }: SourceField, chunk: ColumnMetaData | undefin
   return [min_value, max_value].every((end) => end instanceof Date && !Number.isNaN(end.getTime()));
 }
 
-/** Checks the pages of a group. `chunks` has those of the stored fields, in their order. */
+/**
+ * Checks the pages of a group. Null if only the engine can decode one.
+ * @param chunks those of the stored fields, in their order
+ */
 export function storedGroup(
   fields: readonly SourceField[],
   chunks: readonly StoredChunk[],
   rows: number,
-): StoredGroup {
+): StoredGroup | null {
   const stored = fields.filter(({ constant }) => constant === undefined);
   const elements = stored.map(({ flat }) => present(flat, 'a stored field is flat'));
-  for (const { bytes } of chunks) checkPages(bytes, rows);
+  for (const { about, bytes } of chunks) {
+    const pages = checkPages(bytes, rows);
+    if (about.codec === 'GZIP' && pages.some(hasGzipFlags)) return null;
+  }
   const header = {
     skip: 0,
     until: rows,

@@ -50,6 +50,16 @@ testUnless(
   },
 );
 
+testUnless(toolsMissing, 'the engine decodes the valid pages that DuckDB refuses', async (t) => {
+  const place = new Place(t);
+  await runTool(join(import.meta.dirname, 'rare_pages.py'), place.path('.'));
+  const sums = ['split', 'named'].map(
+    (name) => `(SELECT sum(n::INT) FROM '${name}.parquet') ${name}`,
+  );
+  await place.done(t, ['sql', `SELECT ${sums.join()}`, '--to', 'out.jsonl']);
+  t.deepEqual(place.lines('out.jsonl'), ['{"split":199990000,"named":199990000}']);
+});
+
 testUnless(toolsMissing, 'a row group with a wrong checksum is not passed on', async (t) => {
   const place = await placeWith(t, 20_000);
   const bytes = Buffer.from(place.bytes(`sales/${FILE}`));
