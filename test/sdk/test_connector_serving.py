@@ -10,9 +10,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from rainstorm.connectors import Change, ConnectorError, Context, Idle, Records, Source, TableRecords
+from rainstorm.connectors import Change, ConnectorError, Context, Idle, Records, Sink, Source, TableRecords
 from rainstorm.connectors.serving.delivered_batch import DeliveredBatch
 from rainstorm.connectors.serving.runs import Runs
+from rainstorm.connectors.serving.sink_server import settings_of
 from rainstorm.connectors.testing.faults import Markers
 
 CHANGES = [{'id': 1}, Change('update', after={'id': 1, 'n': 2}), Change('delete', before={'id': 1})]
@@ -95,6 +96,19 @@ class MirrorBatchTest(unittest.TestCase):
     def test_a_truncation_after_a_new_copy_keeps_its_columns(self) -> None:
         batch = self.batch([b'[["id", null, "int64"]]', b''], truncations=[0, 1])
         self.assertEqual((batch.replaces_columns, batch.columns), (True, {'id': 'int64'}))
+
+
+class ArrowSinkBatchTest(unittest.TestCase):
+    def test_even_a_batch_of_json_has_no_lines(self) -> None:
+        class Table(Sink):
+            takes_arrow = True
+
+        settings = settings_of(Table, {'upserts': False, 'selected': [], 'columns': {}})
+        head = {'number': 1, 'truncates': False, 'types': [{'from': 0, 'to': 1, 'types': {}, 'likely': {}}]}
+        batch = DeliveredBatch(settings, head, b'{"id": 1}\n')
+        self.assertEqual(batch.rows, [{'id': 1}])
+        with self.assertRaisesRegex(ConnectorError, 'takes_arrow has no batch.lines'):
+            list(batch.lines)
 
 
 class KitMarkers(unittest.TestCase):

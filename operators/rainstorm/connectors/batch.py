@@ -72,7 +72,7 @@ class Batch:
 
     @cached_property
     def lines(self) -> list[bytes]:
-        """The same rows as JSON. A sink of messages saves time by using only these."""
+        """The same rows as JSON. A sink of messages saves time by using only these. One with `takes_arrow` has none."""
         return [JsonWriter().text(row).encode() for row in self.rows]
 
     @cached_property

@@ -11,7 +11,6 @@ from binascii import a2b_base64
 from functools import cached_property
 from typing import Any
 
-from ...formats.values import JsonWriter
 from ..columns import arrow_table, arrow_type
 from .delivered_batch import SPELLING, DeliveredBatch, RejectedResults
 from .session import Head
@@ -41,10 +40,6 @@ class ColumnarBatch(DeliveredBatch):
     @cached_property
     def rows(self) -> list[Any]:
         return [row for part in self._parts for row in (part if isinstance(part, list) else part.to_pylist())]
-
-    @cached_property
-    def lines(self) -> list[bytes]:
-        return [JsonWriter().text(row).encode() for row in self.rows]
 
     @cached_property
     def columns(self) -> dict[str, str]:

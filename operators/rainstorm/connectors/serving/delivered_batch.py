@@ -18,7 +18,7 @@ from ...formats.typed_values import MISFITS, converters
 from ...formats.values import JsonWriter
 from ..batch import Batch
 from ..columns import column_names, completed_columns
-from ..errors import RejectedRows
+from ..errors import ConnectorError, RejectedRows
 from ..ownership import Claim
 from .session import Head
 
@@ -74,6 +74,8 @@ class DeliveredBatch(Batch):
 
     @cached_property
     def lines(self) -> list[bytes]:
+        if self._settings.get('takesArrow'):  # refused for any batch, since only a large one would show it
+            raise ConnectorError('a sink with takes_arrow has no batch.lines; use batch.arrow() or batch.rows')
         if self._settings['selected']:
             return [JsonWriter().text(row).encode('utf-8', 'backslashreplace') for row in self.rows]
         return [self._results[index] for index in self.indexes]

@@ -29,7 +29,7 @@ def serve_sink(session: Session, sink: Sink, settings: Head) -> NoReturn:
 
 def settings_of(sink: Sink, connect: Head) -> Head:
     """For a `DeliveredBatch`."""
-    return {**connect, 'keepsText': sink.column_types is not None}
+    return {**connect, 'keepsText': sink.column_types is not None, 'takesArrow': sink.takes_arrow}
 
 
 def opened(sink: Sink) -> int | None:
