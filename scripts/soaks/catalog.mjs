@@ -310,6 +310,19 @@ export const SOAKS = {
       return [withTools('lake-tools.sh', 'test/releases/generated/compare.py', args)];
     },
   },
+  undelivered: {
+    usage: '[EXECUTABLE [PATTERN]]',
+    about:
+      'Resumes queries that the last release left with undelivered results, for each kind of output.',
+    needs: ['services'],
+    steps: ([current = 'bin/rainstorm', pattern = '']) => [
+      withTools('lake-tools.sh', 'test/releases/undelivered.py', [
+        current,
+        buildRelease(LAST_RELEASE),
+        pattern,
+      ]),
+    ],
+  },
   upgrade: {
     usage: '[OLD_EXECUTABLE [NEW_EXECUTABLE [SCENARIO]]]',
     about: 'Upgrades a loaded cluster over SSH, from the last release.',
