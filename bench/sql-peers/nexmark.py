@@ -4,8 +4,9 @@
     dist/sql-peers/bin/python bench/sql-peers/nexmark.py bin/rainstorm [QUERY...] [--events 5000000] [--rounds 1]
 
 The two take turns, and their results must be equal. RainStorm's time is that of the whole command. Flink's is that of
-the job alone, in a JVM that has already run the same query on a small input. Where results change, Flink
-writes a changelog, in mini-batches, and RainStorm writes only the final rows.
+the job alone, in a JVM that has already run the same query on a small input. The ratio *without startup* subtracts
+from each side its own time on that small input. Where results change, Flink writes a changelog, in mini-batches, and
+RainStorm writes only the final rows.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ import time
 from pathlib import Path
 from statistics import median
 from string import Template
+from typing import NamedTuple
 
 import duckdb
 from inputs import HOME, ROOT, cached, nexmark
@@ -109,20 +111,37 @@ def run_flink(jvm: subprocess.Popen[str], query: str, data: Path, parallelism: i
         return float(seconds), digest(query, f'{work}/results/part-*', 'debezium-json' in script)
 
 
+class Round(NamedTuple):
+    ours: Run
+    processor: float
+    theirs: Run
+
+
+def run_round(options: argparse.Namespace, jvm: subprocess.Popen[str], query: str, events: int) -> Round:
+    data = nexmark(events)
+    ours, processor = run_rainstorm(options.executable, query, data)
+    theirs = run_flink(jvm, query, data, options.parallelism or QUERIES[query][1])
+    if ours[1] != theirs[1]:
+        raise SystemExit(f'{query}: the results differ: RainStorm {ours[1]}, Flink {theirs[1]}')
+    return Round(ours, processor, theirs)
+
+
 def compare(options: argparse.Namespace, jvm: subprocess.Popen[str], query: str) -> None:
-    data, parallelism = nexmark(options.events), options.parallelism or QUERIES[query][1]
-    run_flink(jvm, query, nexmark(WARM_UP_EVENTS), parallelism)
-    rounds = [
-        (*run_rainstorm(options.executable, query, data), run_flink(jvm, query, data, parallelism))
-        for _ in range(options.rounds)
-    ]
-    ours, processor, theirs = zip(*rounds)
-    if len({result for _, result in ours + theirs}) > 1:
-        raise SystemExit(f'{query}: the results differ: RainStorm {ours}, Flink {theirs}')
+    run_round(options, jvm, query, WARM_UP_EVENTS)
+    rounds = []
+    small_rounds = []
+    for _ in range(options.rounds):
+        rounds.append(run_round(options, jvm, query, options.events))
+        small_rounds.append(run_round(options, jvm, query, WARM_UP_EVENTS))
+    ours = median(each.ours[0] for each in rounds)
+    theirs = median(each.theirs[0] for each in rounds)
+    our_work = ours - median(each.ours[0] for each in small_rounds)
+    their_work = theirs - median(each.theirs[0] for each in small_rounds)
     print(
-        f'{query}  RainStorm {median(wall for wall, _ in ours):6.2f} s ({median(processor):5.2f} s CPU)'
-        f'  Flink x {parallelism} {median(wall for wall, _ in theirs):6.2f} s'
-        f'  {median(b[0] / a[0] for a, b in zip(ours, theirs)):5.2f} times as fast  {ours[0][1]}',
+        f'{query}  RainStorm {ours:6.2f} s ({median(each.processor for each in rounds):5.2f} s CPU)'
+        f'  Flink {theirs:6.2f} s  {median(each.theirs[0] / each.ours[0] for each in rounds):5.2f} times as fast;'
+        f'  without startup {our_work:6.2f} s and {their_work:6.2f} s, {their_work / our_work:5.2f} times'
+        f'  {rounds[0].ours[1]}',
         flush=True,
     )
 
