@@ -12,8 +12,8 @@
  * 3. A follower forwards proposals to the leader. Before a read, it asks the leader for the commit
  *    index and waits until it has applied that much. A proposal is never appended twice.
  * 4. Raft measures time in ticks, and a late tick counts as one. The exception is a leader that was
- *    paused for longer than an election timeout. It gets the ticks of a whole timeout at once, so it
- *    remains the leader only if a quorum still answers it.
+ *    paused for longer than its followers wait for it. It gets the ticks of a whole timeout at once,
+ *    without any grace, and so steps down.
  * 5. The first disk failure stops this voter for good, as it stops a log with one voter.
  */
 import { assert, between, fault, reasonOf, systemRandom, type Timer } from '../core/index.ts';
@@ -26,6 +26,7 @@ import {
   type Answer,
   type Change,
   type Entry,
+  type Grace,
   type Members,
   memberOf,
   type Owner,
@@ -70,6 +71,8 @@ export class VoterLog implements ControlLog {
   #beginRefused = false;
   /** The log index of the membership for which `#links` was last updated. */
   #linkedMembersIndex = 0;
+  /** In milliseconds, by address. */
+  #patience: ReadonlyMap<string, number> = new Map();
   #ticks = 0;
   #tickedAt: number;
   #timer: Timer | null = null;
@@ -102,7 +105,7 @@ export class VoterLog implements ControlLog {
     });
     this.#waiting = new PendingRequests({
       clock,
-      callMs: options.callMs ?? CALL_MS,
+      callMs: (options.callMs ?? CALL_MS) + (options.deadAfterMs ?? 0),
       firstId: between(random, 1, ID_BLOCKS) * IDS_PER_BLOCK,
       ask: (id, request) => this.#ask(id, request),
       applied: () => this.#runner.applied,
@@ -199,6 +202,11 @@ export class VoterLog implements ControlLog {
     this.#links.found(id, address);
   }
 
+  /** Sets how long elections wait for the silent voter at each address, in milliseconds (`raft/grace.ts`). */
+  setPatience(patience: ReadonlyMap<string, number>): void {
+    this.#patience = patience;
+  }
+
   /** Forgets a node that has left and will not return under this id. */
   forgetNode(id: string): void {
     this.#roster.forget(id);
@@ -268,7 +276,9 @@ export class VoterLog implements ControlLog {
     const { clock } = this.#options;
     const { role, limits } = this.#runner.state;
     const longestTimeoutTicks = 2 * limits.electionTicks;
-    const wasPaused = clock.now() - this.#tickedAt > longestTimeoutTicks * this.#tickMs;
+    const grace = this.#grace();
+    const awaitedTicks = longestTimeoutTicks + (grace.get(this.id) ?? 0);
+    const wasPaused = clock.now() - this.#tickedAt > awaitedTicks * this.#tickMs;
     this.#tickedAt = clock.now();
     this.#timer = clock.timer(this.#tickMs, () => this.#tick());
     if (wasPaused && role.kind === 'leader') {
@@ -277,9 +287,17 @@ export class VoterLog implements ControlLog {
     this.#ticks += 1;
     if (this.#beginRefused) this.#proposedTerm = 0; // `#stepped` then proposes it again
     this.#beginRefused = false;
-    this.#runner.take({ kind: 'tick' });
+    this.#runner.take({ kind: 'tick', grace });
     if (this.#runner.state.leader !== null) this.#waiting.askAgain();
     if (this.#ticks % KEEPER_TICKS === 0) this.#adjustMembership();
+  }
+
+  #grace(): Grace {
+    const grace = new Map<string, number>();
+    for (const { id, address } of this.members) {
+      grace.set(id, Math.ceil((this.#patience.get(address) ?? 0) / this.#tickMs));
+    }
+    return grace;
   }
 
   /** On the leader, proposes the next membership change that the roster calls for. */

@@ -32,6 +32,8 @@ export interface VoterOptions {
   readonly limits?: Partial<RaftLimits>;
   /** How long a proposal or a read may take. */
   readonly callMs?: number;
+  /** The node's `--dead-after`, which adds to that. */
+  readonly deadAfterMs?: number;
   readonly segmentBytes?: number;
   readonly compactEntries?: number;
 }

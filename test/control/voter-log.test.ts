@@ -215,7 +215,8 @@ test('a voter whose disk fails is one no more, and the others go on', async (t) 
   t.true((await group.value(next.log.propose(admit(next.log.term, 2)))).ok);
 });
 
-test('a leader that was stopped for long knows at once that it may be none any more', async (t) => {
+/** Three voters, whose leader has been stopped. */
+async function withStoppedLeader(t: ExecutionContext, deadAfterMs: number) {
   const clocks = new Map<string, SleepyClock>();
   const group = new Voters(12);
   t.teardown(() => group.close());
@@ -224,12 +225,30 @@ test('a leader that was stopped for long knows at once that it may be none any m
   for (const name of names) {
     const clock = new SleepyClock(group.clock);
     clocks.set(name, clock);
-    await group.add(name, members, { clock });
+    await group.add(name, members, { clock, deadAfterMs });
+    group.voter(name).log.setPatience(new Map(names.map((address) => [address, deadAfterMs])));
   }
   const leader = await group.leader();
   const clock = clocks.get(leader.name);
   clock?.sleep();
   group.board.isolate(leader.name, names);
+  return { group, leader, clock };
+}
+
+test('a leader that was stopped for less than --dead-after keeps its term', async (t) => {
+  const { group, leader, clock } = await withStoppedLeader(t, 10_000);
+  const { term } = leader.log;
+  const follower = group.running.find((voter) => voter !== leader);
+  await group.pass(7000);
+  t.like(follower?.log.role, { kind: 'follower', leader: leader.name });
+  clock?.wake();
+  group.board.heal();
+  await group.value(leader.log.read());
+  t.deepEqual(leader.log.role, { kind: 'leader', term });
+});
+
+test('a leader that was stopped for long knows at once that it may be none any more', async (t) => {
+  const { group, leader, clock } = await withStoppedLeader(t, 2000);
   const next = await group.leader(leader.name);
   await group.pass(10_000);
   t.is(leader.log.role.kind, 'leader');

@@ -41,6 +41,8 @@ export class RaftWorld {
   readonly network: SimNetwork;
   readonly nodes = new Map<string, RaftNode>();
   readonly operations: Operation[] = [];
+  /** For how many ticks the failure detector waits for each voter. */
+  readonly grace = new Map<string, number>();
   trace = 0;
   delivered = 0;
   #clock = 0;
@@ -102,7 +104,7 @@ export class RaftWorld {
 
   #planTick(node: RaftNode): void {
     this.events.plan(node.tickMs + between(this.random, -3, 4), () => {
-      node.take({ kind: 'tick' });
+      node.take({ kind: 'tick', grace: this.grace });
       this.#planTick(node);
     });
   }

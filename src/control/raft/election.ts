@@ -68,6 +68,9 @@ function ask(
 export function onVoteRequest(t: Turn, request: VoteRequest): void {
   const { state } = t;
   const { from, pre, term } = request;
+  // A request of the present term may be a late one, from before its sender won (G4).
+  const hasResigned = term > state.term && state.rules.hasResigned(from, state.leader);
+  if (hasResigned) follow(t, state.term, null);
   if (!request.transfer && keepsLeader(state)) return;
   if (!pre && term > state.term) follow(t, term, null);
   const free = pre
@@ -145,6 +148,7 @@ function lead(t: Turn): void {
     uncommitted: sizeOf(log.range(log.commit + 1, log.last)),
   });
   state.leader = id;
+  state.ledTerm = term;
   log.append([{ index: begun, term, type: 'empty', data: new Uint8Array(0) }]);
   broadcast(t, 'data');
 }
@@ -161,4 +165,6 @@ export function heardLeader(t: Turn, { from, term }: Pick<LogAppend, 'from' | 't
     follow(t, term, from);
   }
   state.silent = 0;
+  state.excused = 0;
+  state.ledTerm = term;
 }

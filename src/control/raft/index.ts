@@ -43,6 +43,7 @@ export type {
   Effects,
   Entry,
   EntryType,
+  Grace,
   HardState,
   Held,
   Input,

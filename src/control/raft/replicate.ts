@@ -9,11 +9,13 @@
  */
 import type { LogAppendReply } from '../../wire/index.ts';
 import { follow } from './follow.ts';
+import { isExcused } from './grace.ts';
 import { agree, isVoter, memberOf, quorumOf, votersOf } from './members.ts';
 import { matched, newProgress, type Progress, probe, stream } from './progress.ts';
 import { confirmReads, earlyReads } from './reads.ts';
 import { broadcast, leading, sendTo, sizeOf } from './send-log.ts';
 import type { Turn } from './turn.ts';
+import type { Grace } from './types.ts';
 
 /** Handles a reply, which may be late or a duplicate (R2). */
 export function onAppendReply(t: Turn, reply: LogAppendReply): void {
@@ -111,7 +113,7 @@ export function followMembers(t: Turn): void {
 }
 
 /** Time passes for a leader: heartbeats, and whether a quorum is still there. */
-export function tickLeader(t: Turn): void {
+export function tickLeader(t: Turn, grace: Grace): void {
   const { state } = t;
   const role = leading(t);
   const { heartbeatTicks, electionTicks } = state.limits;
@@ -120,13 +122,22 @@ export function tickLeader(t: Turn): void {
   if (role.transfer !== null && ++role.transfer.ticks >= electionTicks) role.transfer = null;
   if (role.sinceQuorum >= electionTicks) {
     role.sinceQuorum = 0;
-    const { members } = state.log;
-    const there = (id: string): boolean => id === state.id || role.progress.get(id)?.silent === 0;
-    if (!agree(members, there)) return follow(t, state.term, null);
+    if (!hasQuorum(t, grace)) return follow(t, state.term, null);
     for (const each of role.progress.values()) each.silent += 1;
   }
   if (role.sinceHeartbeat >= heartbeatTicks) {
     role.sinceHeartbeat = 0;
     broadcast(t, 'heartbeat');
   }
+}
+
+/** Whether a quorum has answered since the last check, or is excused. */
+function hasQuorum(t: Turn, grace: Grace): boolean {
+  const { state } = t;
+  const { progress } = leading(t);
+  return agree(state.log.members, (id) => {
+    if (id === state.id) return true;
+    const checks = progress.get(id)?.silent;
+    return checks !== undefined && (checks === 0 || isExcused(state, grace, id, checks));
+  });
 }

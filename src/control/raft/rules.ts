@@ -1,5 +1,5 @@
 /**
- * The conditions that safety hangs on, each once. They are options of the core only so that a test
+ * The conditions that safety and stable leadership hang on, each once. They are options of the core only so that a test
  * can take one away and show that its absence is noticed.
  */
 import type { RaftLimits } from './limits.ts';
@@ -21,6 +21,13 @@ export interface Rules {
     readonly begun: number;
     readonly commit: number;
   }): boolean;
+  /** A follower waits out the grace of its leader, and a leader that of its voters. */
+  graceOfLeader(ticks: number): number;
+  graceOfVoter(ticks: number): number;
+  /** The timeout after so many terms without a leader. */
+  backoffTicks(electionTicks: number, failedTerms: number): number;
+  /** A leader that asks for votes no longer leads. */
+  hasResigned(candidate: string, leader: string | null): boolean;
 }
 
 export const soundRules: Rules = {
@@ -30,4 +37,8 @@ export const soundRules: Rules = {
   counts: (entryTerm, term) => entryTerm === term,
   heard: (voices, quorum) => voices >= quorum,
   mayChange: ({ lastChange, begun, commit }) => lastChange <= commit && begun <= commit,
+  graceOfLeader: (ticks) => ticks,
+  graceOfVoter: (ticks) => ticks,
+  backoffTicks: (electionTicks, failedTerms) => electionTicks * 2 ** (failedTerms - 1),
+  hasResigned: (candidate, leader) => candidate === leader,
 };

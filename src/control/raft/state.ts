@@ -83,6 +83,10 @@ export interface RaftState {
   /** Ticks without a sign of the leader, and how many are suffered. */
   silent: number;
   patience: number;
+  /** Further ticks of that silence, which a grace has covered (`grace.ts`). */
+  excused: number;
+  /** The last term in which it knew a leader, or else the one that it started with. */
+  ledTerm: number;
   /** Of the last `persist`, of the last that held another hard state, of the last durable one. */
   lastSeq: number;
   hardSeq: number;
@@ -126,6 +130,8 @@ export function initialState(options: RaftOptions): RaftState {
     leader: null,
     silent: 0,
     patience: 0,
+    excused: 0,
+    ledTerm: hard.term,
     lastSeq: 0,
     hardSeq: 0,
     durableSeq: 0,
@@ -144,6 +150,7 @@ export function initialState(options: RaftOptions): RaftState {
 export function losePatience(state: RaftState): void {
   const { electionTicks } = state.limits;
   state.silent = 0;
+  state.excused = 0;
   state.patience = between(state.random, electionTicks + 1, 2 * electionTicks + 1);
 }
 

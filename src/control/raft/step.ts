@@ -21,6 +21,7 @@ import {
   refuseVote,
 } from './election.ts';
 import { follow } from './follow.ts';
+import { countSilence, NO_GRACE } from './grace.ts';
 import { isVoter, votersOf } from './members.ts';
 import { probe } from './progress.ts';
 import { change, onPropose, onProposeReply, propose, refuseProposal, transfer } from './propose.ts';
@@ -32,7 +33,7 @@ import { sendTo } from './send-log.ts';
 import { onSnapshotAck } from './send-snapshot.ts';
 import type { RaftState } from './state.ts';
 import { persisted, Turn } from './turn.ts';
-import type { Effects, Input, RaftMessage } from './types.ts';
+import type { Effects, Grace, Input, RaftMessage } from './types.ts';
 
 /** Changes `state` in place. The caller carries out the effects in the order given by `Effects`. */
 export function step(state: RaftState, input: Input): Effects {
@@ -45,7 +46,7 @@ function dispatch(turn: Turn, input: Input): void {
   const { state } = turn;
   switch (input.kind) {
     case 'tick':
-      return tick(turn);
+      return tick(turn, input.grace ?? NO_GRACE);
     case 'message':
       return receive(turn, input.message);
     case 'persisted':
@@ -67,11 +68,11 @@ function dispatch(turn: Turn, input: Input): void {
   }
 }
 
-function tick(turn: Turn): void {
+function tick(turn: Turn, grace: Grace): void {
   const { state } = turn;
-  expireForwarded(turn);
-  if (state.role.kind === 'leader') return tickLeader(turn);
-  state.silent += 1;
+  expireForwarded(turn, grace);
+  if (state.role.kind === 'leader') return tickLeader(turn, grace);
+  countSilence(state, grace);
   const hasTimedOut = state.silent > state.patience;
   // A sole voter has no leader to wait for.
   const isSoleVoter =
@@ -80,11 +81,12 @@ function tick(turn: Turn): void {
 }
 
 /** Gives up on requests that were forwarded to the leader and not answered in time. */
-function expireForwarded(turn: Turn): void {
-  const { forwarded, limits } = turn.state;
+function expireForwarded(turn: Turn, grace: Grace): void {
+  const { forwarded, limits, leader } = turn.state;
+  const graceTicks = leader === null ? 0 : (grace.get(leader) ?? 0);
   for (const [id, ticks] of forwarded) {
     forwarded.set(id, ticks + 1);
-    if (ticks < 2 * limits.electionTicks) continue;
+    if (ticks < 2 * limits.electionTicks + graceTicks) continue;
     forwarded.delete(id);
     turn.answer({ kind: 'lost', id });
   }

@@ -81,8 +81,11 @@ export type Change =
   | { readonly kind: 'promote'; readonly id: string }
   | { readonly kind: 'remove'; readonly id: string };
 
+/** By voter id, for how many ticks its silence is tolerated (`grace.ts`). */
+export type Grace = ReadonlyMap<string, number>;
+
 export type Input =
-  | { readonly kind: 'tick' }
+  | { readonly kind: 'tick'; readonly grace?: Grace }
   | { readonly kind: 'message'; readonly message: RaftMessage }
   /** The `persist` of that number, and all before it, are durable. */
   | { readonly kind: 'persisted'; readonly seq: number }

@@ -34,6 +34,7 @@ import { Admission, isLiving } from './admission.ts';
 import type { RequestHandler } from './connection-router.ts';
 import { type ControlPeer, controlPeerRequests, type Introduction } from './control-peer.ts';
 import { LeaderWatch } from './leader-watch.ts';
+import { patienceByAddress } from './patience.ts';
 import { VoterSearch } from './voter-search.ts';
 import { Votes } from './votes.ts';
 
@@ -61,6 +62,7 @@ export interface ClusterControlOptions {
   readonly cluster?: string | null;
   readonly voters: 1 | 3 | 5;
   readonly replaceAfterMs?: number;
+  readonly deadAfterMs: number;
   readonly transport: Transport;
   readonly membership: Pick<MembershipDriver, 'members' | 'remember' | 'expect' | 'subscribe'>;
   readonly clock: Clock;
@@ -122,6 +124,7 @@ export class ClusterControl {
       address,
       begin: options.first ? 'alone' : 'joins',
       voters,
+      deadAfterMs: options.deadAfterMs,
       ...(replaceAfterMs === undefined ? {} : { replaceAfterMs }),
     });
     const control = new ClusterControl(options, voter);
@@ -236,6 +239,8 @@ export class ClusterControl {
   }
 
   #act(): void {
+    const { membership, deadAfterMs } = this.#options;
+    this.#voter.setPatience(patienceByAddress(membership.members(), this.state.nodes, deadAfterMs));
     if (this.#copies !== null) this.#proposeCopies(this.#copies);
     this.#admission.act();
   }

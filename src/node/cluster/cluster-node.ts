@@ -353,6 +353,7 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
     ...(options.copies === undefined ? {} : { copies: options.copies }),
     ...belonging,
     voters: options.voters,
+    deadAfterMs,
     ...(options.replaceAfterMs === undefined ? {} : { replaceAfterMs: options.replaceAfterMs }),
     transport,
     membership,
@@ -381,6 +382,7 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
     fs,
     threads,
     checkDisk,
+    deadAfterMs,
   });
   closers.push(() => jobs.close());
 

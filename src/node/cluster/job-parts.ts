@@ -68,6 +68,7 @@ export interface JobPartsOptions {
   readonly threads: number | undefined;
   /** As in `LeaderOptions`. */
   readonly rebalances: boolean;
+  readonly deadAfterMs: number;
   /** As in `WorkerOptions`. */
   readonly checkDisk?: (() => Promise<void>) | undefined;
   readonly clock: Clock;
@@ -190,6 +191,7 @@ export class JobParts {
     this.service = clusterJobs({
       here: () => this.#led(),
       leader: () => control.row().leader,
+      deadAfterMs: options.deadAfterMs,
       nodes: () => [...control.state.nodes.values()].map(({ address }) => address),
       transport,
       clock,

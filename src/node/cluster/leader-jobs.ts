@@ -1,8 +1,8 @@
 /**
  * The jobs of the leader, asked from any node.
  *
- *   J1  A request that finds no leader, or one that changes, is repeated for `PATIENCE_MS`; then one
- *       sentence says what is missing.
+ *   J1  A request that finds no leader, or one that changes, is repeated for `PATIENCE_MS` plus
+ *       `--dead-after`; then an error says what is missing.
  *   J2  A request is passed on once: the node that is asked as the leader answers or refuses.
  *   J3  A watcher goes on watching under the next leader.
  */
@@ -23,6 +23,8 @@ export interface LeaderJobsOptions {
   readonly here: () => JobService | null;
   /** address of the leader; null while none is known */
   readonly leader: () => string | null;
+  /** An election may wait this long for a silent leader. */
+  readonly deadAfterMs: number;
   readonly transport: Transport;
   readonly clock: Clock;
 }
@@ -79,7 +81,7 @@ export class LeaderJobs {
   }
 
   #deadline(): number {
-    return this.#options.clock.now() + PATIENCE_MS;
+    return this.#options.clock.now() + PATIENCE_MS + this.#options.deadAfterMs;
   }
 
   /** Waits before the next try; throws what no waiting mends. */

@@ -76,6 +76,7 @@ async function opened(
     store: 'a'.repeat(32),
     first,
     voters: 1,
+    deadAfterMs: 0,
     transport: transportOf('h1:1#a'),
     membership,
     clock,

@@ -141,6 +141,7 @@ test('a node whose logs could not be asked for is named beside the logs of the o
   const jobs = clusterJobs({
     here: () => service,
     leader: () => address,
+    deadAfterMs: 0,
     nodes: () => [closed, address],
     transport: new TcpTransport({
       identity,

@@ -5,7 +5,7 @@ import { LeaderJobs } from '../../../src/node/cluster/leader-jobs.ts';
 import type { Transport } from '../../../src/transport/index.ts';
 
 /** Asks leaders that are each lost after the given time, and then one that answers. */
-function askThrough(lostAfterMs: readonly number[]): Promise<string> {
+function askThrough(lostAfterMs: readonly number[], deadAfterMs = 0): Promise<string> {
   let now = 0;
   const clock: Clock = {
     now: () => now,
@@ -17,7 +17,7 @@ function askThrough(lostAfterMs: readonly number[]): Promise<string> {
     },
   };
   const here = () => ({}) as JobService;
-  const options = { here, leader: () => null, transport: {} as Transport, clock };
+  const options = { here, leader: () => null, deadAfterMs, transport: {} as Transport, clock };
   const remaining = [...lostAfterMs];
   return new LeaderJobs(options, new AbortController().signal).ask(() => {
     const duration = remaining.shift();
@@ -29,6 +29,10 @@ function askThrough(lostAfterMs: readonly number[]): Promise<string> {
 
 test('a long request survives several changes of leader', async (t) => {
   t.is(await askThrough([60_000, 0, 60_000, 0]), 'answered');
+});
+
+test('a request outlasts an election that --dead-after has delayed', async (t) => {
+  t.is(await askThrough(Array(200).fill(0), 30_000), 'answered');
 });
 
 test('a request fails if no leader takes it for a while', async (t) => {

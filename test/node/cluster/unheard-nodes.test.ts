@@ -35,6 +35,7 @@ test('an admitted node that is not listed is watched, and removed once it is dec
     store: 'own',
     first: true,
     voters: 1,
+    deadAfterMs: 0,
     transport,
     membership: {
       members: () => members,
