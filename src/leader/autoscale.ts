@@ -67,6 +67,11 @@ export function freshMemory(at: number): ScaleMemory {
   };
 }
 
+/** The measurements have a gap, so a wish must hold for its whole time again (A1). */
+export function withoutWish(memory: ScaleMemory): ScaleMemory {
+  return { ...memory, wish: 0 };
+}
+
 /** The number of tasks to have from now on, or null to leave it; and what to remember. */
 export function autoscale(
   rule: ScaleRule,

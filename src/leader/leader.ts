@@ -74,6 +74,11 @@ export class Leader {
     this.#driver.feed({ kind: 'withdrawn', nodes, draining });
   }
 
+  /** The nodes that the failure detector suspects. While there are any, nothing is rebalanced or autoscaled. */
+  setSuspects(nodes: ReadonlySet<string>): void {
+    this.#driver.feed({ kind: 'suspects', nodes });
+  }
+
   /** From now on, jobs called `name` run only on `node`; null: on any node that is not a home. */
   setHome(name: string, node: string | null): void {
     this.#driver.feed({ kind: 'home', name, node });

@@ -4,21 +4,24 @@
  * A move is an ordinary assignment. The new attempt fences the old one and continues its log, as
  * after a failure, so results stay exactly-once. A standby loads the task's state before that.
  *
- * 1. `scheduler.ts` chooses the move, among the tasks that `movable-tasks.ts` and `load-history.ts` allow.
- * 2. Moves begin once some move has been possible for `STABLE_MS`, with the same nodes.
+ * 1. `scheduler.ts` ranks the moves, among the tasks that `movable-tasks.ts` and `load-history.ts` allow.
+ * 2. A task moves once that has been worthwhile without a break, with the same nodes: for `STABLE_MS` if it spreads a
+ *    stage or fills an idle node, and otherwise for several windows of measurements, which vary widely under overload.
  * 3. The next task moves when the last one is running, or after `MOVE_MS_MAX`.
  * 4. Only jobs whose tasks all run, and whose keys are not moving, give up tasks.
+ * 5. Nothing moves while a node is suspected.
  */
 import { taskKey } from '../control/index.ts';
+import { present } from '../core/index.ts';
 import { avoidedFor, coresOf } from './eligible-nodes.ts';
 import { type JobTurn, jobTurn, jobTurns } from './job-turn.ts';
 import { isCoolingDown, type Position, STEPS_PER_CORE, withMove } from './load-history.ts';
 import { movesFreely } from './movable-tasks.ts';
-import { chooseMove, type MovableTask, type Move } from './scheduler.ts';
+import { type MovableTask, type Move, worthwhileMoves } from './scheduler.ts';
 import { prepareMove } from './standbys.ts';
-import type { AttemptRecord, Balance } from './state.ts';
+import type { AttemptRecord, Gain } from './state.ts';
 import { crowdingOf, historyOf, loadOf, measureLoads, recoveryBytesOf } from './task-loads.ts';
-import { allAtWork, moveTask, TO_BALANCE } from './tasks.ts';
+import { allAtWork, moveTask, runsEverywhere, TO_BALANCE } from './tasks.ts';
 import type { Turn } from './turn.ts';
 
 /** How often the leader of a cluster looks for tasks to move. */
@@ -36,24 +39,60 @@ interface RunningTask extends MovableTask {
 /** Measures the tasks, and starts the next move if one is due. */
 export function rebalance(turn: Turn): void {
   for (const job of jobTurns(turn)) measureLoads(job);
-  if (isMoving(turn)) return;
-  const { balance, links, withdrawn } = turn.state;
+  const { links, withdrawn, suspects, rules } = turn.state;
+  if (isMoving(turn) || rules.isInDoubt(suspects)) return;
   const available = [...links.keys()].filter((node) => !withdrawn.has(node));
   const nodes = available.sort().join();
-  const move = bestMove(turn, nodes);
-  const enter = (next: Balance): void => {
-    turn.state = { ...turn.state, balance: next };
-  };
-  if (move === null) return enter({ kind: 'even' });
-  if (balance.kind === 'even' || balance.nodes !== nodes) {
-    return enter({ kind: 'uneven', nodes, since: turn.at });
+  const moves = possibleMoves(turn, nodes);
+  const gains = gainsOf(turn, nodes, moves);
+  const ageOf = ({ task }: Move<RunningTask>): number =>
+    turn.at - present(gains.get(keyOf(task)), 'every move has a gain').since;
+  const filling = nodesToFill(turn, moves);
+  const isCertain = ({ spreads, to }: Move<RunningTask>): boolean => spreads || filling.has(to);
+  const next = moves.find((move) => isCertain(move) || ageOf(move) >= rules.lastingMs);
+  const due = next !== undefined && ageOf(next) >= STABLE_MS ? next : undefined;
+  if (due !== undefined) {
+    startMove(due, nodes);
+    gains.delete(keyOf(due.task));
   }
-  if (balance.kind === 'uneven' && turn.at - balance.since < STABLE_MS) return;
-  const { job, attempt } = move.task;
-  recordMove(job, attempt, { at: turn.at, node: move.to, nodes });
-  const isPreparing = prepareMove(job, attempt, { node: move.to, cause: 'balance' });
-  if (!isPreparing) moveTask(job, attempt, move.to, TO_BALANCE);
-  enter({ kind: 'moving', nodes, since: turn.at, job: job.id });
+  const move = due === undefined ? null : { job: due.task.job.id, since: turn.at };
+  turn.state = { ...turn.state, balance: { nodes, gains, filling, move } };
+}
+
+/** Since when each of `moves` has been possible (2). */
+function gainsOf(
+  turn: Turn,
+  nodes: string,
+  moves: readonly Move<RunningTask>[],
+): Map<string, Gain> {
+  const { balance } = turn.state;
+  const gains = new Map<string, Gain>();
+  for (const { task, to } of moves) {
+    const before = balance.nodes === nodes ? balance.gains.get(keyOf(task)) : undefined;
+    // The last move may have filled the node that this task was going to take.
+    const continues = before !== undefined && (before.to === to || balance.move !== null);
+    gains.set(keyOf(task), { to, since: continues ? before.since : turn.at });
+  }
+  return gains;
+}
+
+/** The nodes that have been idle, for as long as any task wants to move to one of them (2). */
+function nodesToFill(turn: Turn, moves: readonly Move<RunningTask>[]): Set<string> {
+  const { filling } = turn.state.balance;
+  const idle = moves.filter(({ isToIdle }) => isToIdle).map(({ to }) => to);
+  const nodes = new Set([...filling, ...idle]);
+  return moves.some(({ to }) => nodes.has(to)) ? nodes : new Set();
+}
+
+function keyOf({ job, attempt }: RunningTask): string {
+  return `${job.id} ${taskKey(attempt.stage, attempt.index)}`;
+}
+
+function startMove({ task, to }: Move<RunningTask>, nodes: string): void {
+  const { job, attempt } = task;
+  recordMove(job, attempt, { at: job.turn.at, node: to, nodes });
+  const isPreparing = prepareMove(job, attempt, { node: to, cause: 'balance' });
+  if (!isPreparing) moveTask(job, attempt, to, TO_BALANCE);
 }
 
 /** Whether the last move is still under way (3), or tasks are being placed. */
@@ -61,19 +100,19 @@ function isMoving(turn: Turn): boolean {
   const { balance, pending, runs } = turn.state;
   if ([...runs.values()].some(({ standbys }) => standbys.size > 0)) return true;
   if ([...pending.values()].some(({ kind }) => kind === 'assign')) return true;
-  if (balance.kind !== 'moving' || turn.at - balance.since >= MOVE_MS_MAX) return false;
-  const job = jobTurn(turn, balance.job);
+  if (balance.move === null || turn.at - balance.move.since >= MOVE_MS_MAX) return false;
+  const job = jobTurn(turn, balance.move.job);
   return job?.record.state === 'running' && !allAtWork(job);
 }
 
-function bestMove(turn: Turn, nodes: string): Move<RunningTask> | null {
+function possibleMoves(turn: Turn, nodes: string): Move<RunningTask>[] {
   const cores = new Map([...turn.state.links].map(([node, facts]) => [node, facts.cores]));
   // Tasks that are trying one node after another do not count, or they would push others around.
   const crowding = crowdingOf(turn, cores, (_, { gauge }) => gauge.unreachableSince === null);
   const saturated = saturatedNodes(turn);
   const steady = jobTurns(turn).filter(isSteady);
   const movable = steady.flatMap((job) => movableTasks(job, nodes, saturated));
-  return chooseMove(crowding, movable);
+  return worthwhileMoves(crowding, movable);
 }
 
 function movableTasks(job: JobTurn, nodes: string, saturated: ReadonlySet<string>): RunningTask[] {
@@ -114,9 +153,7 @@ function saturatedNodes(turn: Turn): Set<string> {
 
 /** Whether a job may give up a task (4). */
 function isSteady(job: JobTurn): boolean {
-  if (job.record.state !== 'running' || job.run.moves.size > 0) return false;
-  const { links } = job.turn.state;
-  return allAtWork(job) && [...job.run.attempts.values()].every(({ node }) => links.has(node));
+  return job.record.state === 'running' && job.run.moves.size === 0 && runsEverywhere(job);
 }
 
 function recordMove(job: JobTurn, attempt: AttemptRecord, to: Position): void {

@@ -45,6 +45,9 @@ export function record(turn: Turn, input: Input): void {
     case 'withdrawn':
       turn.state = { ...turn.state, withdrawn: input.nodes, draining: input.draining ?? new Set() };
       break;
+    case 'suspects':
+      turn.state = { ...turn.state, suspects: input.nodes };
+      break;
     case 'applied':
       recordApplied(turn, input.applied);
       break;

@@ -90,23 +90,28 @@ export interface MovableTask {
 export interface Move<Task> {
   readonly task: Task;
   readonly to: string;
+  /** It spreads a stage, and so gains whatever the loads are. */
+  readonly spreads: boolean;
+  /** The node `to` has no tasks. */
+  readonly isToIdle: boolean;
 }
 
-/** The next move, or null if none is worth its pause. `crowding` has all tasks, including these. */
-export function chooseMove<Task extends MovableTask>(
+/** The moves that are worth their pause, the most urgent first. `crowding` has all tasks, including these. */
+export function worthwhileMoves<Task extends MovableTask>(
   crowding: Crowding,
   tasks: readonly Task[],
-): Move<Task> | null {
-  let best: { task: Task; to: string; rank: readonly number[] } | null = null;
+): Move<Task>[] {
+  const moves: (Move<Task> & Ranked)[] = [];
   const targetOf = cachedTargets(crowding);
   for (const task of tasks) {
     const target = targetOf(task);
     const move = target && rankedMove(crowding, task, target);
-    if (move !== null && (best === null || isLower(move.rank, best.rank))) best = { task, ...move };
+    if (move !== null) moves.push({ task, ...move });
   }
-  return best && { task: best.task, to: best.to };
+  return moves.sort((a, b) => Number(isLower(b.rank, a.rank)) - Number(isLower(a.rank, b.rank)));
 }
 
+type Ranked = { readonly rank: readonly number[] };
 type Target = { readonly node: string; readonly cost: Cost };
 
 /**
@@ -130,7 +135,7 @@ function rankedMove(
   crowding: Crowding,
   { load, node, recoveryBytes, isStarved }: MovableTask,
   target: Target,
-): { to: string; rank: readonly number[] } | null {
+): (Omit<Move<unknown>, 'task'> & Ranked) | null {
   const isHeavy = recoveryBytes > HEAVY_BYTES;
   if (isHeavy && !isStarved) return null; // M3
   crowding.remove(load, node);
@@ -143,5 +148,7 @@ function rankedMove(
   const isForLoad = rivals === 0 && siblings === 0;
   if (isForLoad && -loadChange <= margin) return null; // M1
   const recoverySteps = Math.ceil(recoveryBytes / RECOVERY_STEP_BYTES);
-  return { to: target.node, rank: [Number(isHeavy), Number(isForLoad), recoverySteps, ...change] };
+  const rank = [Number(isHeavy), Number(isForLoad), recoverySteps, ...change];
+  const isToIdle = target.cost.every((figure) => figure === 0);
+  return { to: target.node, spreads: !isForLoad, isToIdle, rank };
 }

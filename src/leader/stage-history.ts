@@ -13,4 +13,14 @@ export interface StageWatch {
   /** Oldest first. */
   readonly looks: readonly Look[];
   readonly memory: ScaleMemory;
+  /** The time of the last look, and the sum of the epochs of the job's tasks then. */
+  readonly at: number;
+  readonly epochs: number;
+  /** The last time that the job was disturbed. */
+  readonly pause: Pause | null;
+}
+
+export interface Pause {
+  readonly from: number;
+  readonly to: number;
 }

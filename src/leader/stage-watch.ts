@@ -5,13 +5,24 @@
  * 2. What is decided is a wish like that of `rainstorm scale`: it is in the control log, and `rescale.ts` follows it.
  * 3. With `advise` it is only said.
  * 4. A new leader begins to look anew.
+ * 5. A failover first stops a job, and then makes it race through its backlog. Neither says what a stage needs, so
+ *    nothing counts from the first sign of a failure until the job has had time to catch up.
  */
 import { type AutoscaleSpec, isElastic, parseDuration, stageOf, tasksOf } from '../job/index.ts';
-import { autoscale, freshMemory, type ScaleRule, type StageLoad } from './autoscale.ts';
+import {
+  autoscale,
+  freshMemory,
+  type ScaleMemory,
+  type ScaleRule,
+  type StageLoad,
+  withoutWish,
+} from './autoscale.ts';
 import type { JobTurn } from './job-turn.ts';
 import { inTasks, tasksIn } from './rescale.ts';
-import type { Look } from './stage-history.ts';
+import type { Rules } from './rules.ts';
+import type { Look, Pause, StageWatch } from './stage-history.ts';
 import type { LeaderState } from './state.ts';
+import { runsEverywhere } from './tasks.ts';
 
 /** Between two looks. */
 export const LOOK_MS = 250;
@@ -39,17 +50,16 @@ export function hasAutoscaling({ runs, control }: LeaderState): boolean {
 
 function watchStage(turn: JobTurn, stage: number, asked: Asked): void {
   const { at } = turn.turn;
-  const before = turn.run.watches.get(stage) ?? { looks: [], memory: freshMemory(at) };
-  const looks = [...before.looks, lookAt(turn, stage)].slice(-LOOKS - 1);
-  const load = loadOf(turn, stage, looks);
-  if (load === null) return;
+  const watch = observe(turn, stage);
+  const load = watch.looks.length > LOOKS ? loadOf(turn, stage, watch.looks) : null;
+  const store = (memory: ScaleMemory): void => {
+    const watches = new Map(turn.run.watches).set(stage, { ...watch, memory });
+    turn.turn.setRun({ ...turn.run, watches });
+  };
+  if (load === null) return store(withoutWish(watch.memory));
   const rule = ruleOf(asked);
-  const hasSeenEnough = looks.length > LOOKS;
-  const { tasks, memory } = hasSeenEnough
-    ? autoscale(rule, load, before.memory)
-    : { tasks: null, memory: before.memory };
-  const watches = new Map(turn.run.watches).set(stage, { looks, memory });
-  turn.turn.setRun({ ...turn.run, watches });
+  const { tasks, memory } = autoscale(rule, load, watch.memory);
+  store(memory);
   if (tasks === null) return;
   const { name } = stageOf(turn.plan, stage);
   const says = asked === 'advise' ? 'should have' : 'will autoscale to';
@@ -58,6 +68,35 @@ function watchStage(turn: JobTurn, stage: number, asked: Asked): void {
   if (asked === 'advise') return;
   const { term } = turn.turn.state;
   turn.turn.propose({ kind: 'stage-tasks', term, job: turn.id, stage, tasks, at });
+}
+
+/** Adds a look to those of the stage, or discards them all if the job is disturbed or catching up (5). */
+function observe(turn: JobTurn, stage: number): StageWatch {
+  const { at, state } = turn.turn;
+  const { rules } = state;
+  const epochs = [...turn.record.tasks.values()].reduce((sum, { epoch }) => sum + epoch, 0);
+  const fresh = { looks: [], memory: freshMemory(at), at, epochs, pause: null };
+  const before = turn.run.watches.get(stage) ?? fresh;
+  const hasRestarted = epochs !== before.epochs;
+  const isDisturbed =
+    rules.isInDoubt(state.suspects) ||
+    rules.isRecovering({ runsEverywhere: runsEverywhere(turn), hasRestarted }) ||
+    rules.wasStalled(at - before.at);
+  const pause = isDisturbed ? extended(before, at, rules) : before.pause;
+  const isDistorted = pause !== null && at <= caughtUpAt(pause, rules);
+  const looks = isDistorted ? [] : [...before.looks, lookAt(turn, stage)].slice(-LOOKS - 1);
+  return { looks, memory: before.memory, at, epochs, pause };
+}
+
+/** The pause that lasts until `to`. What the job had not yet caught up of an earlier one still counts. */
+function extended({ at, pause }: StageWatch, to: number, rules: Rules): Pause {
+  const isBehind = pause !== null && at <= caughtUpAt(pause, rules);
+  const earlierMs = isBehind ? pause.to - pause.from : 0;
+  return { from: at - earlierMs, to };
+}
+
+function caughtUpAt({ from, to }: Pause, rules: Rules): number {
+  return to + rules.catchUpMs(to - from);
 }
 
 function lookAt(turn: JobTurn, stage: number): Look {

@@ -20,6 +20,7 @@ import type {
 import type { Ending } from './causes.ts';
 import { type Gauge, newGauge } from './gauge.ts';
 import type { LoadHistory } from './load-history.ts';
+import { type Rules, soundRules } from './rules.ts';
 import type { StageWatch } from './stage-history.ts';
 
 /** The state that a node reports for an attempt. `assigned` and `ordered` precede its first report. */
@@ -108,16 +109,23 @@ export interface RouteSearch {
   readonly at: number;
 }
 
-/** The progress of `rebalance.ts`. `nodes` identifies the set of nodes that may have tasks. */
-export type Balance =
-  | { readonly kind: 'even' }
-  | { readonly kind: 'uneven'; readonly nodes: string; readonly since: number }
-  | {
-      readonly kind: 'moving';
-      readonly nodes: string;
-      readonly since: number;
-      readonly job: string;
-    };
+/** The progress of `rebalance.ts`. */
+export interface Balance {
+  /** Identifies the set of nodes that may have tasks. */
+  readonly nodes: string;
+  /** The tasks that would be better off elsewhere, by job and `taskKey`. */
+  readonly gains: ReadonlyMap<string, Gain>;
+  /** The nodes that had no tasks, and are still being given their share. */
+  readonly filling: ReadonlySet<string>;
+  /** The last move, until its task runs again. */
+  readonly move: { readonly job: string; readonly since: number } | null;
+}
+
+/** A task would have been better off on the node `to` ever since that time. */
+export interface Gain {
+  readonly to: string;
+  readonly since: number;
+}
 
 /** A job as this leader runs it. */
 export interface JobRun {
@@ -177,7 +185,10 @@ export interface LeaderState {
   readonly withdrawn: ReadonlySet<string>;
   /** Those of them that are draining, and so have time for standbys. */
   readonly draining: ReadonlySet<string>;
+  /** The nodes that the failure detector suspects. */
+  readonly suspects: ReadonlySet<string>;
   readonly balance: Balance;
+  readonly rules: Rules;
   readonly runs: ReadonlyMap<string, JobRun>;
   /** Commands proposed and not applied yet, by what they decide. */
   readonly pending: ReadonlyMap<string, Command>;
@@ -216,6 +227,7 @@ export type Input = { readonly at: number } & (
       readonly nodes: ReadonlySet<string>;
       readonly draining?: ReadonlySet<string>;
     }
+  | { readonly kind: 'suspects'; readonly nodes: ReadonlySet<string> }
   | { readonly kind: 'applied'; readonly applied: Applied }
   /** `running`: the attempts that the node still runs; none for a fresh node. */
   | {
@@ -263,7 +275,9 @@ export function initialState(
     links: new Map(),
     withdrawn: new Set(),
     draining: new Set(),
-    balance: { kind: 'even' },
+    suspects: new Set(),
+    balance: { nodes: '', gains: new Map(), filling: new Set(), move: null },
+    rules: soundRules,
     runs: new Map(),
     pending: new Map(),
   };

@@ -31,7 +31,8 @@ export interface LeaderStep {
 export function step(state: LeaderState, input: Input): LeaderStep {
   const turn = new Turn(state, input.at);
   record(turn, input);
-  if (input.kind === 'balance') return { state: turn.state, effects: turn.effects };
+  const changesNoJob = input.kind === 'balance' || input.kind === 'suspects';
+  if (changesNoJob) return { state: turn.state, effects: turn.effects };
   const isNews = input.kind !== 'report' || turn.state !== state;
   if (!isNews) return { state, effects: turn.effects };
   const concerned = jobOf(input);

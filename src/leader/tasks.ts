@@ -106,6 +106,12 @@ export function allAtWork(job: JobTurn): boolean {
   return job.plan.tasks.every((task) => isIn(AT_WORK, job.attempt(task)) || job.isDone(task));
 }
 
+/** Whether, in addition, the leader is connected to the nodes of all tasks. */
+export function runsEverywhere(job: JobTurn): boolean {
+  const { links } = job.turn.state;
+  return allAtWork(job) && [...job.run.attempts.values()].every(({ node }) => links.has(node));
+}
+
 function isIn(phases: ReadonlySet<AttemptPhase>, attempt: AttemptRecord | undefined): boolean {
   return attempt !== undefined && phases.has(attempt.phase);
 }

@@ -3,12 +3,13 @@ import test from 'ava';
 import * as fc from 'fast-check';
 import { COOLDOWN_MS, WINDOW_MS } from '../../src/leader/load-history.ts';
 import { STABLE_MS } from '../../src/leader/rebalance.ts';
+import { soundRules } from '../../src/leader/rules.ts';
 import { scaled } from '../helpers/soak.ts';
 import { Fleet } from './helpers/fleet.ts';
 import { specOf } from './helpers/specs.ts';
 
 const MB = 1_000_000;
-const MEASURED_MS = 3 * WINDOW_MS;
+const MEASURED_MS = 3 * WINDOW_MS + soundRules.lastingMs;
 
 function stateful(sources: number, tasks: readonly number[]) {
   const spec = specOf(sources, tasks);
@@ -133,7 +134,7 @@ test('with steady loads and noise, moves come to an end', async (t) => {
 test('a load that follows the source around moves it ever more rarely', (t) => {
   const fleet = fleetOf('ab', specOf(1, [2]));
   fleet.usage = ({ stage, node }) => ({ busy: stage === 1 && node === fleet.sourceNode ? 1 : 0 });
-  fleet.pass(16 * COOLDOWN_MS);
+  fleet.pass(15 * COOLDOWN_MS + 5 * MEASURED_MS);
   t.is(fleet.assigned - 3, 5, 'it has stayed for 1, 2, 4 and 8 periods');
 });
 

@@ -42,6 +42,16 @@ test('tasks spread out with the fewest moves, once the nodes have stopped changi
   t.is(fleet.sourceNode, 'a', 'stateless tasks move first');
 });
 
+test('an idle node gets its whole share without waiting for measurements', (t) => {
+  const fleet = new Fleet();
+  fleet.join('a');
+  fleet.submit(specOf(1, [1, 1, 1, 1, 1]));
+  fleet.join('b');
+  fleet.join('c');
+  fleet.pass(2 * STABLE_MS);
+  t.deepEqual(fleet.counts, [2, 2, 2]);
+});
+
 test('no task of any job moves while the last one is recovering', (t) => {
   const fleet = new Fleet();
   fleet.join('a');
@@ -99,7 +109,7 @@ test('a node that rejects a task is named, and is not offered the other tasks of
     node === 'b' && stage === 1 ? refusal('no password') : {},
   );
   fleet.pass(LONG_MS);
-  t.deepEqual(fleet.counts, [2, 1, 3]);
+  t.deepEqual(fleet.counts, [3, 1, 2]);
   t.is(fleet.sourceNode, 'b');
   t.regex(describeUnfitNodes(fleet.view).join(), /^b cannot run signs\/s1\[\d\]: no password$/);
   t.is(fleet.view.events.filter(({ text }) => text.includes('rejected')).length, 1);

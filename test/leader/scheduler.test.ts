@@ -2,7 +2,7 @@ import test from 'ava';
 import * as fc from 'fast-check';
 import { ringOrder } from '../../src/control/index.ts';
 import { Crowding, type TaskLoad } from '../../src/leader/crowding.ts';
-import { chooseMove, HEAVY_BYTES, placeTasks } from '../../src/leader/scheduler.ts';
+import { HEAVY_BYTES, placeTasks, worthwhileMoves } from '../../src/leader/scheduler.ts';
 import { scaled } from '../helpers/soak.ts';
 
 const numRuns = scaled(100, 5000);
@@ -125,7 +125,7 @@ test('tasks that were placed together have no reason to move', async (t) => {
     (cores, loads) => {
       const crowding = new Crowding(cores);
       const tasks = place(crowding, loads).map((node, i) => movable(crowding, loads[i], node));
-      t.is(chooseMove(crowding, tasks), null);
+      t.deepEqual(worthwhileMoves(crowding, tasks), []);
     },
   );
   await fc.assert(property, { seed: 3, numRuns });
@@ -141,7 +141,8 @@ test('from any placement, moves end without repeating one, and leave heavy tasks
     );
     for (const { load, node } of tasks) crowding.add(load, node);
     const seen = new Set<string>();
-    for (let move = chooseMove(crowding, tasks); move; move = chooseMove(crowding, tasks)) {
+    const nextMove = () => worthwhileMoves(crowding, tasks).at(0);
+    for (let move = nextMove(); move; move = nextMove()) {
       const { task, to } = move;
       const placement = tasks.map(({ node }) => node).join();
       if (seen.has(placement) || task.recoveryBytes > HEAVY_BYTES) return false;
@@ -162,7 +163,7 @@ test('a small difference in measured load moves no task, and a large one does', 
     crowding.add(source, 'a');
     crowding.add({ group: 's', role: 'parallel', measured }, 'a');
     crowding.add({ group: 's', role: 'parallel', measured: 3 }, 'b');
-    return chooseMove(crowding, [movable(crowding, source, 'a')])?.to;
+    return worthwhileMoves(crowding, [movable(crowding, source, 'a')]).at(0)?.to;
   };
   t.deepEqual([moveFrom(4), moveFrom(8)], [undefined, 'b']);
 });

@@ -219,6 +219,7 @@ export class Site {
       ...shared,
       control,
       transport,
+      membership: { suspects: () => [], subscribe: () => () => undefined },
       firstLetter: (job, stage) => firstDeadLetter(files, job, stage),
     });
     return { control, leadership };

@@ -383,6 +383,7 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
     threads,
     checkDisk,
     deadAfterMs,
+    membership,
   });
   closers.push(() => jobs.close());
 

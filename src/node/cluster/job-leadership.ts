@@ -11,6 +11,7 @@
 import type { ControlLog, Role } from '../../control/index.ts';
 import type { Clock, Logger, Random, Timer } from '../../core/index.ts';
 import { type JobEvent, Leader, type LeaderOptions } from '../../leader/index.ts';
+import type { MembershipDriver } from '../../membership/index.ts';
 import type { Transport } from '../../transport/index.ts';
 import { JobNodes } from './job-nodes.ts';
 
@@ -19,6 +20,7 @@ const AGAIN_MS = 500;
 
 export interface JobLeadershipOptions {
   readonly control: ControlLog;
+  readonly membership: Pick<MembershipDriver, 'suspects' | 'subscribe'>;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly random: Random;
@@ -45,14 +47,17 @@ type Phase =
 
 export class JobLeadership {
   readonly #options: JobLeadershipOptions;
-  readonly #unsubscribe: () => void;
+  readonly #unsubscribe: readonly (() => void)[];
   #phase: Phase = { kind: 'following' };
   #withdrawn: ReadonlySet<string> = new Set();
   #draining: ReadonlySet<string> = new Set();
 
   constructor(options: JobLeadershipOptions) {
     this.#options = options;
-    this.#unsubscribe = options.control.onRole((role) => this.#roleChanged(role));
+    this.#unsubscribe = [
+      options.control.onRole((role) => this.#roleChanged(role)),
+      options.membership.subscribe(() => this.leader?.setSuspects(this.#suspects())),
+    ];
     this.#roleChanged(options.control.role);
   }
 
@@ -70,8 +75,12 @@ export class JobLeadership {
 
   /** Leads no more, whatever the control log says. */
   close(): void {
-    this.#unsubscribe();
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#enter({ kind: 'closed' });
+  }
+
+  #suspects(): Set<string> {
+    return new Set(this.#options.membership.suspects().map(({ id }) => id));
   }
 
   #roleChanged(role: Role): void {
@@ -96,6 +105,7 @@ export class JobLeadership {
       ended: () => this.#ended(leader),
     });
     leader.setWithdrawn(this.#withdrawn, this.#draining);
+    leader.setSuspects(this.#suspects());
     const { term } = control;
     const nodes = new JobNodes({ leader, control, term, transport, clock, random, log });
     const endBeside = this.#options.beside?.(leader) ?? (() => undefined);

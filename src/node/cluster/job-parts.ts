@@ -53,7 +53,7 @@ import { type AfterRunOptions, hasRunAfter, runKept } from './after-run.ts';
 import type { ClusterControl } from './cluster-control.ts';
 import { type ClusterJobs, clusterJobs } from './cluster-jobs.ts';
 import type { RequestHandler } from './connection-router.ts';
-import { JobLeadership } from './job-leadership.ts';
+import { JobLeadership, type JobLeadershipOptions } from './job-leadership.ts';
 import { LEADER_PREFIX } from './leader-jobs.ts';
 
 /** How long a closing node waits for its appends. If the other nodes have stopped too, they never complete. */
@@ -69,6 +69,7 @@ export interface JobPartsOptions {
   /** As in `LeaderOptions`. */
   readonly rebalances: boolean;
   readonly deadAfterMs: number;
+  readonly membership: JobLeadershipOptions['membership'];
   /** As in `WorkerOptions`. */
   readonly checkDisk?: (() => Promise<void>) | undefined;
   readonly clock: Clock;
@@ -146,6 +147,7 @@ export class JobParts {
       random,
       log,
       rebalances: options.rebalances,
+      membership: options.membership,
       noted: (job, event) => this.#jobLog.note(job, event),
       firstLetter: (job, stage) => firstDeadLetter(fs, job, stage),
       sampleInput: (job, stage) => sampleInput({ fs, control: control.log }, job, stage),

@@ -2,6 +2,8 @@
 import { apply, emptyState } from '../../../src/control/index.ts';
 import { type Effect, initialState, step, viewJob } from '../../../src/leader/index.ts';
 import { BALANCE_MS } from '../../../src/leader/rebalance.ts';
+import { type Rules, soundRules } from '../../../src/leader/rules.ts';
+import type { LeaderState } from '../../../src/leader/state.ts';
 import { viewTasks } from '../../../src/leader/views.ts';
 import { PREPARED, type TaskStart, type TaskStatus } from '../../../src/wire/index.ts';
 
@@ -35,8 +37,13 @@ export class Fleet {
   preparesAtOnce = true;
   readonly orders: Extract<Effect, { kind: 'order' }>[] = [];
   #now = 0;
-  #state = initialState(0, emptyState);
+  #state: LeaderState;
   readonly #effects: Effect[] = [];
+
+  /** @param planted rules that replace the sound ones */
+  constructor(planted: Partial<Rules> = {}) {
+    this.#state = { ...initialState(0, emptyState), rules: { ...soundRules, ...planted } };
+  }
 
   get view() {
     return viewJob(this.#state, 'job');
@@ -82,13 +89,30 @@ export class Fleet {
     }
   }
 
+  /** After `ms`, the autoscaler looks at the stages. */
+  look(ms: number) {
+    this.#now += ms;
+    this.feed({ kind: 'look' });
+  }
+
+  /** Every attempt reports that it runs. */
+  reportAll(figuresOf: (task: Place) => Partial<TaskStatus>) {
+    for (const [job, run] of this.#state.runs) {
+      for (const attempt of run.attempts.values()) {
+        const { node, stage, index, epoch } = attempt;
+        const report = { ...USUAL, job, stage, index, epoch, ...figuresOf(attempt) };
+        this.feed({ kind: 'report', node, report });
+      }
+    }
+  }
+
   /** Another leader takes over, and hears from the same nodes what they run. */
   replaceLeader() {
-    const { control, links, runs, term, withdrawn, draining } = this.#state;
+    const { control, links, runs, term, withdrawn, draining, rules } = this.#state;
     const attempts = [...runs].flatMap(([job, run]) =>
       [...run.attempts.values()].map((attempt) => ({ ...attempt, job })),
     );
-    this.#state = initialState(term, control);
+    this.#state = { ...initialState(term, control), rules };
     this.feed({ kind: 'began', hold: false });
     this.feed({ kind: 'withdrawn', nodes: withdrawn, draining });
     for (const facts of links.values()) {
