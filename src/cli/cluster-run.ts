@@ -32,6 +32,7 @@ import { Printer } from './printed-results.ts';
 import { commandAt } from './reach-words.ts';
 import { nextVersion, notesOf, obstacleOf, rebuild, rebuildInCluster } from './rebuilding.ts';
 import { reportRetry, retriedText } from './retried.ts';
+import { reachWithNotices } from './wait-notices.ts';
 
 const RETRY_MS = 500;
 /** Between two checks whether the results are complete. */
@@ -54,7 +55,7 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
       fetch: commandAt(target, flags.data, ['fs', 'get', of.name, 'FILE']),
     });
   printedSink({ id: '', spec }, flags); // refuses before the job starts
-  const reached = await reachNode(target);
+  const reached = await reachWithNotices(target, io);
   const { service, close } = reached;
   let submitted: Submitted;
   let copy: LocalCopy | null;
@@ -99,7 +100,7 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
 }
 
 async function submitAgain(run: ClusterRun, spec: JobSpec): Promise<Submitted> {
-  const reached = await reachNode(run.target);
+  const reached = await reachWithNotices(run.target, run.io);
   try {
     return await submitJob(reached, spec, { ...run, flags: { ...run.flags, restart: false } });
   } finally {
@@ -121,7 +122,7 @@ async function exitCodeOf(
 
 /** The exit code of a run that has found nothing to do. @throws DEAD_LETTERS */
 async function outcomeInCluster(run: ClusterRun, job: string): Promise<ExitCode> {
-  const { service, close } = await reachNode(run.target);
+  const { service, close } = await reachWithNotices(run.target, run.io);
   try {
     return await exitCodeOf(service, await service.job(job), run);
   } finally {
@@ -358,7 +359,7 @@ async function whenPublished(service: Service, output: JobSink, { clock }: Io): 
 
 /** `rainstorm attach`: follows the job with this name or id. */
 export async function attached(followed: Followed, job: string): Promise<ExitCode> {
-  const { service, close } = await reachNode(followed.target);
+  const { service, close } = await reachWithNotices(followed.target, followed.io);
   let found: JobView;
   try {
     found = await service.job(job);

@@ -9,13 +9,14 @@ import { guaranteesOf } from '../connectors/index.ts';
 import { type Fault, isFault } from '../core/index.ts';
 import { clusterSpec, explainPlan, type JobSpec } from '../job/index.ts';
 import { previewJob } from '../job-manager/index.ts';
-import { type NodeAddresses, reachNode } from '../node/index.ts';
+import type { NodeAddresses } from '../node/index.ts';
 import { explainOnCluster } from './cluster-submit.ts';
 import type { CommandLine } from './command-line.ts';
 import { clusterOf, targetOf } from './commands/reach.ts';
 import type { Io } from './io.ts';
 import { copyNames, withCopiedSink } from './local-copy.ts';
 import { withSourcePaths } from './source-paths.ts';
+import { reachWithNotices } from './wait-notices.ts';
 
 export function hasImplicitCluster(line: CommandLine, io: Io): boolean {
   return targetOf(line, io).kind === 'cluster' && !line.given.includes('cluster');
@@ -68,7 +69,7 @@ async function explainThere(
 ): Promise<ExplainedJob> {
   const written = withSourcePaths(own, flags.source ?? [], null);
   const spec = clusterSpec(withCopiedSink(written, copyNames(written, flags)));
-  const reached = await reachNode(target);
+  const reached = await reachWithNotices(target, io);
   try {
     return await explainOnCluster(reached.service, spec, { target, spec: written, io, flags });
   } finally {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { DryRun, Submitted } from '../api/index.ts';
 import { assert, closingAfter } from '../core/index.ts';
 import { clusterSpec, type JobSpec } from '../job/index.ts';
-import { openRun, reachNode } from '../node/index.ts';
+import { openRun } from '../node/index.ts';
 import { type ClusterRun, submitJob } from './cluster-submit.ts';
 import type { CommandLine } from './command-line.ts';
 import { targetOf } from './commands/reach.ts';
@@ -14,6 +14,7 @@ import type { Io } from './io.ts';
 import { copyNames, LocalCopy, withCopiedSink } from './local-copy.ts';
 import { LocalRun } from './local-run.ts';
 import { withSourcePaths } from './source-paths.ts';
+import { reachWithNotices } from './wait-notices.ts';
 
 type Run = Omit<ClusterRun, 'target'>;
 
@@ -53,7 +54,7 @@ async function askCluster(run: ClusterRun): Promise<Submitted> {
   const { io, flags } = run;
   const names = copyNames(run.spec, flags);
   const spec = clusterSpec(withCopiedSink(run.spec, names));
-  const reached = await reachNode(run.target);
+  const reached = await reachWithNotices(run.target, io);
   try {
     // The client itself refuses to overwrite its local copy of the results.
     const copy = names && new LocalCopy({ ...names, io, fetch: '' });

@@ -9,6 +9,14 @@ export interface Transfer {
   readonly title: string;
 }
 
+/** The transfer that each command is showing. */
+const views = new WeakMap<Io, TransferView>();
+
+/** Call this before writing to stderr during a transfer, whose next frame would erase the text. */
+export function clearTransfer(io: Io): void {
+  views.get(io)?.clear();
+}
+
 /** Runs `body` and shows its progress on stderr. */
 export async function showTransfer<T>(
   { io, quiet, title }: Transfer,
@@ -21,9 +29,11 @@ export async function showTransfer<T>(
     terminal: () => io.terminal('stderr'),
     clock: io.clock,
   });
+  views.set(io, view);
   try {
     return await body((passed) => view.update(passed));
   } finally {
+    views.delete(io);
     view.finish();
   }
 }

@@ -9,11 +9,12 @@
 import { resolve } from 'node:path';
 import type { Service } from '../../api/index.ts';
 import { closingAfter, fault, isFault, sleep, type Timer } from '../../core/index.ts';
-import { type NodeAddresses, ownerOf, reachNode, reachService } from '../../node/index.ts';
+import { type NodeAddresses, ownerOf, reachService } from '../../node/index.ts';
 import type { CommandLine } from '../command-line.ts';
 import { hasWritten, type Io, write } from '../io.ts';
 import type { FlagName } from '../options.ts';
 import { commandAt, commandHere } from '../reach-words.ts';
+import { reachWithNotices } from '../wait-notices.ts';
 
 /**
  * How often, and for how long, a data directory is retried that another command owns. Such a command takes a quarter of
@@ -36,7 +37,7 @@ export interface AskOptions {
    * it because it was closing (`refused`), only if the command has printed nothing yet (`unprinted`), or `never`.
    */
   readonly again?: 'always' | 'refused' | 'unprinted' | 'never';
-  /** The answer usually comes at once, and nothing is printed before it. */
+  /** The answer usually comes at once, and nothing is printed before it. A cluster always explains a delay. */
   readonly brief?: boolean;
   /** It may wait for any length of time, so only the time without a node counts against its patience. */
   readonly waits?: boolean;
@@ -108,7 +109,8 @@ export async function ask<T>(
           if (options.waits) deadline += io.clock.now() - reachedAt;
           return service.close();
         },
-        () => (brief ? withNotice(io, () => body(service)) : body(service)),
+        () =>
+          brief && target.kind === 'data' ? withNotice(io, () => body(service)) : body(service),
       );
     } catch (error) {
       const refused = isFault(error, 'LOG_CLOSED');
@@ -145,7 +147,7 @@ async function reachPatiently(
   try {
     for (;;) {
       try {
-        if (target.kind === 'cluster') return (await reachNode(target)).service;
+        if (target.kind === 'cluster') return (await reachWithNotices(target, io)).service;
         return await reachService(target.dir, options);
       } catch (error) {
         const between = isFault(error, 'DATA_DIR_LOCKED') || isFault(error, 'PEER_UNREACHABLE');

@@ -62,10 +62,15 @@ export class TransferView {
     this.#latest = passed;
   }
 
+  /** Removes the line until it is next drawn, so that a message can take its place. */
+  clear(): void {
+    this.#frame.replace('');
+  }
+
   /** Ends the view (U2). */
   finish(): void {
     this.#timer.cancel();
-    this.#frame.replace('');
+    this.clear();
   }
 
   #tick(): void {
