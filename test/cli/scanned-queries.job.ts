@@ -1,6 +1,7 @@
 /** Queries whose tables several tasks scan, on a cluster of one node in this process. */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
+import type { ExplainedPlan } from '../../src/job/index.ts';
 import type { TaskView } from '../../src/leader/index.ts';
 import { until } from '../helpers/poll.ts';
 import { LoneNode } from './lone-node.ts';
@@ -114,9 +115,16 @@ test('a large file is scanned in its order, and again when a type proves too nar
   await orders.ask('fs create large.csv ./large.csv');
   orders.write('few.sql', "SELECT /*+ EXCHANGE */ id, price FROM 'large.csv' WHERE id % 50 = 0");
   t.regex(await orders.ask('plan few.sql --tasks 2'), /several tasks scan large.csv/);
+  const plan: ExplainedPlan = JSON.parse(await orders.plan('few.sql --tasks 2 --json'));
+  t.regex(plan.oneTask?.[0].reason ?? '', /divides it among the tasks of few-scan/);
   await orders.ask('run few.sql --tasks 2 -o few.jsonl --quiet');
   const few = ids.filter((id) => id % 50 === 0).map((id) => ({ id, price: priceOf(id) }));
   t.deepEqual(await orders.rows('few.jsonl', few.length), few);
+  const tasks: TaskView[] = JSON.parse(await orders.ask('tasks few --json'));
+  t.deepEqual(
+    plan.stages.flatMap(({ name, tasksMax }) => new Array(tasksMax).fill(name)),
+    tasks.filter(({ stage }) => stage > 0).map(({ stageName }) => stageName),
+  );
   const scanners = await orders.scanners('few');
   t.deepEqual(
     scanners.map(({ counts }) => (counts.in ?? 0) > 0),

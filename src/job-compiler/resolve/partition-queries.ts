@@ -80,7 +80,9 @@ async function partition(
     const scans = mayScan ? await decideScans(spec, compiled, facts) : [];
     const sides = [...scans.keys()].filter((side) => scans[side].obstacle === undefined);
     if (facts.isPreview && scans.length > 0) query = { ...query, scans };
-    const isScanned = !facts.isPreview && sides.length > 0 && facts.shortage === null;
+    // A preview also lists the scans that the job could have, but plans only those that a run would start.
+    const wouldScan = !facts.isPreview || (hasTasks && facts.readers === 'allowed');
+    const isScanned = wouldScan && sides.length > 0 && facts.shortage === null;
     if (sides.length > 0 && facts.shortage !== null && !exchanges)
       notes.push(`${stage.name} runs without scans, because ${facts.shortage}`);
     if (isScanned) {
