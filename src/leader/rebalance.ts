@@ -39,7 +39,7 @@ interface RunningTask extends MovableTask {
 /** Measures the tasks, and starts the next move if one is due. */
 export function rebalance(turn: Turn): void {
   for (const job of jobTurns(turn)) measureLoads(job);
-  const { links, withdrawn, suspects, rules } = turn.state;
+  const { balance, links, withdrawn, suspects, rules } = turn.state;
   if (isMoving(turn) || rules.isInDoubt(suspects)) return;
   const available = [...links.keys()].filter((node) => !withdrawn.has(node));
   const nodes = available.sort().join();
@@ -47,16 +47,15 @@ export function rebalance(turn: Turn): void {
   const gains = gainsOf(turn, nodes, moves);
   const ageOf = ({ task }: Move<RunningTask>): number =>
     turn.at - present(gains.get(keyOf(task)), 'every move has a gain').since;
-  const filling = nodesToFill(turn, moves);
-  const isCertain = ({ spreads, to }: Move<RunningTask>): boolean => spreads || filling.has(to);
-  const next = moves.find((move) => isCertain(move) || ageOf(move) >= rules.lastingMs);
+  const isFilling = moves.some(({ isToIdle }) => isToIdle || balance.isFilling);
+  const next = moves.find((move) => move.spreads || isFilling || ageOf(move) >= rules.lastingMs);
   const due = next !== undefined && ageOf(next) >= STABLE_MS ? next : undefined;
   if (due !== undefined) {
     startMove(due, nodes);
     gains.delete(keyOf(due.task));
   }
   const move = due === undefined ? null : { job: due.task.job.id, since: turn.at };
-  turn.state = { ...turn.state, balance: { nodes, gains, filling, move } };
+  turn.state = { ...turn.state, balance: { nodes, gains, isFilling, move } };
 }
 
 /** Since when each of `moves` has been possible (2). */
@@ -74,14 +73,6 @@ function gainsOf(
     gains.set(keyOf(task), { to, since: continues ? before.since : turn.at });
   }
   return gains;
-}
-
-/** The nodes that have been idle, for as long as any task wants to move to one of them (2). */
-function nodesToFill(turn: Turn, moves: readonly Move<RunningTask>[]): Set<string> {
-  const { filling } = turn.state.balance;
-  const idle = moves.filter(({ isToIdle }) => isToIdle).map(({ to }) => to);
-  const nodes = new Set([...filling, ...idle]);
-  return moves.some(({ to }) => nodes.has(to)) ? nodes : new Set();
 }
 
 function keyOf({ job, attempt }: RunningTask): string {

@@ -115,8 +115,8 @@ export interface Balance {
   readonly nodes: string;
   /** The tasks that would be better off elsewhere, by job and `taskKey`. */
   readonly gains: ReadonlyMap<string, Gain>;
-  /** The nodes that had no tasks, and are still being given their share. */
-  readonly filling: ReadonlySet<string>;
+  /** A node without tasks has made moves worthwhile, and some still are. */
+  readonly isFilling: boolean;
   /** The last move, until its task runs again. */
   readonly move: { readonly job: string; readonly since: number } | null;
 }
@@ -276,7 +276,7 @@ export function initialState(
     withdrawn: new Set(),
     draining: new Set(),
     suspects: new Set(),
-    balance: { nodes: '', gains: new Map(), filling: new Set(), move: null },
+    balance: { nodes: '', gains: new Map(), isFilling: false, move: null },
     rules: soundRules,
     runs: new Map(),
     pending: new Map(),

@@ -109,7 +109,7 @@ test('a node that rejects a task is named, and is not offered the other tasks of
     node === 'b' && stage === 1 ? refusal('no password') : {},
   );
   fleet.pass(LONG_MS);
-  t.deepEqual(fleet.counts, [3, 1, 2]);
+  t.deepEqual(fleet.counts, [2, 1, 3]);
   t.is(fleet.sourceNode, 'b');
   t.regex(describeUnfitNodes(fleet.view).join(), /^b cannot run signs\/s1\[\d\]: no password$/);
   t.is(fleet.view.events.filter(({ text }) => text.includes('rejected')).length, 1);
