@@ -173,9 +173,14 @@ export class Cluster {
     if (args[0] !== 'node' && at.length === 0) {
       return { ...(await command(process.cwd(), args)), signal: null };
     }
+    return this.spawn(args, at).ended;
+  }
+
+  /** Starts a command in a process of its own, after the words of `prefix`. */
+  spawn(args: readonly string[], prefix: readonly string[] = []): ClusterProcess {
     const { command: words, env } = this.#program;
-    const program = { command: [...at, ...words], env };
-    return new ClusterProcess(program, args, { address: '', data: '' }).ended;
+    const program = { command: [...prefix, ...words], env };
+    return new ClusterProcess(program, args, { address: '', data: '' });
   }
 
   /** Starts `count` nodes and waits until every living node lists every other as alive. */

@@ -2,7 +2,7 @@
 import test from 'ava';
 import { isFault, present, sleep, systemClock } from '../../src/core/index.ts';
 import { until } from '../helpers/poll.ts';
-import { Cluster, every, LONG_MS } from './cluster.ts';
+import { Cluster, type ClusterProcess, every, LONG_MS } from './cluster.ts';
 
 /** Longer than any election, shorter than what a person would wait for. */
 const STOPPED_MS = 4000;
@@ -146,3 +146,29 @@ test.serial('who is left without a leader says which voters are missing, once', 
   await until(() => missing.test(last.stderr.slice(before)), { what: 'the missing voters' });
   t.is(last.stderr.slice(before).match(/has had no leader/g)?.length, 1);
 });
+
+test.serial(
+  'with --dead-after, a stopped leader keeps its term, and a command says that it waits for it',
+  async (t) => {
+    const patient = await Cluster.make(['--voters', '3', '--dead-after', '60s']);
+    t.teardown(() => patient.close());
+    const nodes = await patient.grow(3);
+    await patient.voters(3);
+    const knowsAll = async (node: ClusterProcess) => (await node.control()).nodes.length === 3;
+    await every(nodes, knowsAll, 'three admitted nodes');
+    const leader = await patient.leader();
+    const { term } = await leader.control();
+    const follower = present(
+      nodes.find((node) => node !== leader),
+      'there are three nodes',
+    );
+    leader.signal('SIGSTOP');
+    const listing = patient.spawn(['jobs', '--cluster', follower.address]);
+    await listing.says(
+      new RegExp(`waiting for .*${leader.address}.* to answer or to be declared dead`),
+    );
+    leader.signal('SIGCONT');
+    t.is((await listing.ended).code, 0);
+    t.like(await follower.control(), { term, leader: leader.address });
+  },
+);
