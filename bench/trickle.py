@@ -2,9 +2,9 @@
 
     $(test/servers/kafka.sh install) bench/trickle.py bin/rainstorm [--baseline EXECUTABLE] [--rounds 3] [--tasks 3]
 
-A Python job with a running total and a grouped query follow one Kafka topic, and write to topics of their own. Each event
-is produced by itself, at a steady rate. The nodes have their default settings: three voters, three replicas and TLS.
-CPU time is that of all processes of the nodes, after a warm-up. It is measured first without events, and then with them.
+A Python job with a running total and a grouped query follow one Kafka topic, and write to topics of their own.
+Each event is produced by itself, at a steady rate. The nodes have three voters, three replicas and TLS.
+CPU time is that of all processes of the nodes, after a warm-up: first without events, and then with them.
 Latency runs from producing an event until a consumer has read the first committed result that includes it.
 With --baseline, two executables take turns. Not measured: the broker, and a network.
 """
@@ -15,7 +15,7 @@ import argparse
 import json
 import os
 import time
-from contextlib import ExitStack, closing
+from contextlib import ExitStack
 from pathlib import Path
 from statistics import median, quantiles
 from tempfile import TemporaryDirectory
@@ -146,8 +146,10 @@ def measure(cluster: Cluster, address: str, options: argparse.Namespace) -> dict
     for _ in range(USERS):
         events.send()  # the query takes its types from these
     sinks = start_jobs(cluster, broker, source, options.tasks)
+    results = {job: Results(address, url, events.sent_at) for job, url in sinks.items()}
     with ExitStack() as stack:
-        results = {job: stack.enter_context(closing(Results(address, url, events.sent_at))) for job, url in sinks.items()}
+        for each in results.values():
+            stack.callback(each.close)
         trickle(events, list(results.values()), options.rate, options.warm_up)
         meter = CpuMeter(cluster)
         time.sleep(options.seconds / 3)

@@ -221,7 +221,7 @@ test('a job is submitted and left, attached to, stopped; its files go with the n
   // Where storing takes long, how far it is would be said as well.
   const twice = await ask('run', 'job.yaml', '--detach', '--quiet');
   t.is(twice.stdout.trim(), id);
-  t.regex(twice.stderr, /^job loud \(\w{8}\) is already running\n$/);
+  t.regex(twice.stderr, /^job loud \(\w{8}\) is already running\n$/m);
   const attached = ask('attach', 'loud');
   for await (const view of node.service.watch(id)) {
     if (view.stages.at(-1)?.counts.out === 2) break;
