@@ -16,8 +16,12 @@ const WEIGHTS = { headingAndText: 1.8, subject: 1.5, heading: 1.5, text: 1, exam
 const CONTEXT = { title: 0.5, section: 0.4 } as const;
 /** For a page that lists cases without explaining them, so that an equal match in a guide comes first. */
 const LIST_FACTOR = 0.85;
+/** The changelog mentions nearly everything, and explains nothing. */
+const CHANGELOG = { title: 'Changelog', factor: 0.7 } as const;
 /** For a passage that has several words exactly as they were typed, such as "already running". */
 const PHRASE_FACTOR = 1.5;
+/** For a section whose heading and page title have all of several words: it is about that very task. */
+const TASK_FACTOR = 1.5;
 
 export interface RankedSection {
   readonly pageTitle: string;
@@ -41,7 +45,8 @@ export function rank<Passage extends RankedPassage>(
 ): Passage[] {
   const scores = new Map<Passage, number>();
   const found = new Set<Passage>();
-  for (const pattern of patternsOf(query)) {
+  const patterns = patternsOf(query);
+  for (const pattern of patterns) {
     const matching = passages.filter((passage) => weightIn(passage, pattern) > 0);
     if (matching.length === 0) continue;
     for (const passage of matching) found.add(passage);
@@ -53,6 +58,7 @@ export function rank<Passage extends RankedPassage>(
       if (weight === 0 && sections.has(section)) weight = CONTEXT.section;
       if (pattern.test(section.pageTitle)) weight += CONTEXT.title;
       if (section.isList) weight *= LIST_FACTOR;
+      if (section.pageTitle === CHANGELOG.title) weight *= CHANGELOG.factor;
       scores.set(passage, (scores.get(passage) ?? 0) + rarity * weight);
     }
   }
@@ -63,8 +69,16 @@ export function rank<Passage extends RankedPassage>(
       if (text.includes(phrase)) scores.set(passage, score * PHRASE_FACTOR);
     }
   }
+  for (const [passage, score] of scores) {
+    if (namesTask(passage.section, patterns)) scores.set(passage, score * TASK_FACTOR);
+  }
   const scored = [...scores].filter(([passage]) => found.has(passage));
   return scored.sort(([, a], [, b]) => b - a).map(([passage]) => passage);
+}
+
+function namesTask({ heading, pageTitle }: RankedSection, patterns: readonly RegExp[]): boolean {
+  const title = `${pageTitle}: ${heading}`;
+  return patterns.length > 1 && patterns.every((pattern) => pattern.test(title));
 }
 
 function weightIn({ section, subject, text, isExample }: RankedPassage, pattern: RegExp): number {

@@ -3,7 +3,9 @@
 /** These say nothing about the subject of a question. */
 const STOP_WORDS = new Set(
   `a an the i my it this there is are be do does can how what why when where which
-  happens if to of in on for with and or use get`.split(/\s+/),
+  happens if to of in into on at by as from for with and or use get me we our should want need see look`.split(
+    /\s+/,
+  ),
 );
 
 /** Words that readers bring from other tools, with the manual's terms for them. */
@@ -19,6 +21,7 @@ const SYNONYMS: readonly (readonly [typed: string, term: string])[] = [
   ['excel', 'spreadsheet'],
   ['flatten|explode', 'nested json'],
   ['gdpr|pii', 'personal data'],
+  ['healthy', 'health'],
   ['hung|stuck|frozen', 'hang'],
   ['nightly|daily|schedule|cron', 'every night'],
   ['oom|ram', 'memory'],
@@ -30,6 +33,7 @@ const SYNONYMS: readonly (readonly [typed: string, term: string])[] = [
   ['postgres', 'postgresql'],
   ['pytest|unittest', 'testing a job'],
   ['quarantine', 'bad rows'],
+  ['reprocess', 'retry'],
   ['rerun|twice', 'job again'],
   ['rollback|revert|undo', 'roll back'],
   ['throttle', 'rate'],

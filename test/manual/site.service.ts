@@ -11,6 +11,7 @@ import { topics } from '../../src/manual/index.ts';
 import { openBrowser, whyNoBrowser } from '../helpers/browser.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
+import { OPERATOR_QUESTIONS } from './operator-questions.ts';
 
 const SITE = join(projectRoot, 'dist/docs');
 /** The first build also installs the generator. */
@@ -87,6 +88,11 @@ test('the search answers questions, other forms of a word, identifiers and typos
   };
   for (const [query, page] of Object.entries(answers))
     t.true(bestPages(query).includes(page), `${query}: ${bestPages(query)}`);
+  for (const [question, heading] of Object.entries(OPERATOR_QUESTIONS)) {
+    const best = search.find(question).slice(0, 3);
+    const titles = best.map(({ id }) => items[id].title);
+    t.true(titles.includes(heading), `${question}: ${titles.join(' | ')}`);
+  }
   for (const query of ['zzyzx', '', '(*']) t.deepEqual(bestPages(query), [], query);
 });
 
@@ -120,6 +126,7 @@ testUnless(
     await page.getByRole('option').nth(19).waitFor();
     await page.locator('[role="option"][href*="kafka.html"]').first().click();
     await page.waitForURL(/kafka\.html/);
+    t.notRegex(page.url(), /[?&]h=/, 'the page is not asked to mark "do" inside "window"');
     t.deepEqual(problems, []);
   },
 );
