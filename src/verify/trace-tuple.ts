@@ -93,8 +93,8 @@ class Trace {
     const what = `${unit} ${humanCount(line + 1)}`;
     if (arrivals?.length !== 0) this.#say(file, `${what} went to ${this.#namesOf(arrivals)}`);
     else {
-      const mayCome = this.#isLive && isPipe(spec.sources[source].file);
-      this.#say(file, mayCome ? `${what} has not arrived yet` : `has no ${what}`);
+      const mayCome = this.#isLive && (origin.follow || isPipe(origin.file));
+      this.#say(file, mayCome ? `no such record: ${what} has not arrived yet` : `has no ${what}`);
     }
     // By stage, where its outputs went; null: that is not known.
     const sent = [arrivals];

@@ -77,7 +77,7 @@ function placesIn({ count, idHi, idLo }: Block, { hi, lo }: WantedTuple): number
   return places;
 }
 
-/** Null when it is not known: the source is not what it was, or its keys have moved since. */
+/** Empty if the source has no such record. Null when it is not known: the source is not what it was, or its keys have moved since. */
 export async function sourceArrivals(
   plan: JobPlan,
   fs: FileSystem,
@@ -98,8 +98,11 @@ export async function sourceArrivals(
   const { splits, isReread } = plan.spec.sources[wanted.source];
   const isLogged = splits !== undefined || isReread || isFollowedLog(plan, wanted.source); // then it was trimmed, or was not read yet
   const isBundled = bundledStageOf(plan, wanted.source) !== null; // a second read would choose other readers
-  if (state === null || isLogged || isBundled || (state.slots ?? []).length > 0) return null;
-  return readAgain({ plan, fs, wanted, state });
+  if (state === null) return null;
+  if (isLogged) return wanted.line >= state.position.line ? [] : null;
+  const found = await readAgain({ plan, fs, wanted, state });
+  const hasOtherRoutes = isBundled || (state.slots ?? []).length > 0;
+  return hasOtherRoutes && found?.length !== 0 ? null : found;
 }
 
 interface Again {
