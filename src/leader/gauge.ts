@@ -6,6 +6,7 @@
  */
 import type { Counts } from '../control/index.ts';
 import type { TableCopy, TaskLag, ViewRefresh } from '../wire/index.ts';
+import { addSample, type Trend, type TrendSample, trendOf } from './trend.ts';
 import type { WatermarkView } from './watermarks.ts';
 
 /** The shortest span. Over a shorter one, the timing of the reports would distort the result. */
@@ -46,6 +47,13 @@ export interface Gauge {
   lag?: TaskLag | null;
   views?: readonly ViewRefresh[];
   copies?: readonly TableCopy[];
+  /** When the attempt last reported. */
+  reportedAt?: number;
+  /** For a followed source, how old its records were when they left it; oldest report first. */
+  departures: { readonly at: number; readonly ageMs: number }[];
+  /** Null until the second measurement. */
+  trend: Trend | null;
+  readonly samples: TrendSample[];
   /** How many spans were measured. */
   spans: number;
   /** Where the present span began. */
@@ -62,6 +70,9 @@ export function newGauge(): Gauge {
     time: null,
     taking: 0,
     arriving: 0,
+    departures: [],
+    trend: null,
+    samples: [],
     spans: 0,
     span: null,
   };
@@ -97,6 +108,9 @@ export function measure(gauge: Gauge, counts: Counts, at: number): void {
     0,
     smoothed(gauge.arriving, (increaseOf('bytes', 'unread') * 1000) / ms),
   );
+  // The first span is left out, because a source finds its initial backlog only then.
+  addSample(gauge.samples, counts, at);
+  gauge.trend = trendOf(gauge.samples);
   gauge.span = { at, counts };
 }
 

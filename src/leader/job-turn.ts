@@ -134,6 +134,15 @@ export class JobTurn {
 
   /** Logs an event of an attempt: "TASK started (attempt 1, vm ADDRESS, pid 7, ...): WHY". */
   noteTask(kind: JobEvent['kind'], attempt: AttemptRecord, says: string, why?: string): void {
+    this.note(this.taskEvent(kind, attempt, says, why));
+  }
+
+  taskEvent(
+    kind: JobEvent['kind'],
+    attempt: AttemptRecord,
+    says: string,
+    why?: string,
+  ): Omit<JobEvent, 'at'> {
     const { epoch, node, pids, operator, logFile } = attempt;
     const task = taskName(this.plan, attempt);
     const vm = this.addressOf(node);
@@ -143,7 +152,7 @@ export class JobTurn {
     if (logFile !== '') facts.push(`log ${logFile}`);
     let text = `${task} ${says} (${facts.join(', ')})`;
     if (why !== undefined) text += `: ${why}`;
-    this.note({ kind, text, vm, task, epoch, pids, operator, logFile });
+    return { kind, text, vm, task, epoch, pids, operator, logFile };
   }
 
   /** The address of `node`. For one that is gone, it is taken from its id, `address#boot`. */

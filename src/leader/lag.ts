@@ -1,5 +1,6 @@
 /** How far the results of a followed job trail the commits of its sources. */
 import { taskKey } from '../control/index.ts';
+import { ageInStage } from './record-ages.ts';
 import type { JobRun } from './state.ts';
 
 export interface LagView {
@@ -18,14 +19,13 @@ export function viewLag({ plan, attempts }: JobRun): LagView {
   const sources = plan.spec.sources.flatMap(({ follow, readBy }, index) =>
     follow ? [attempts.get(taskKey(0, readBy ?? index))?.gauge] : [],
   );
-  // A stage knows only how long records have waited in it, so add their age on leaving the source.
-  const passedMs = Math.max(0, ...sources.map((gauge) => gauge?.lag?.passedMs ?? 0));
+  const reading = sources.filter((gauge) => gauge !== undefined);
   let lagMs = 0;
   for (const gauge of gauges) {
     for (const view of gauge.views ?? []) lagMs = Math.max(lagMs, view.lagMs);
     const { waitingMs = 0 } = gauge.lag ?? {};
-    if (waitingMs === 0) continue;
-    lagMs = Math.max(lagMs, sources.includes(gauge) ? waitingMs : passedMs + waitingMs);
+    const ageMs = reading.includes(gauge) ? waitingMs : ageInStage(gauge, waitingMs, reading);
+    lagMs = Math.max(lagMs, ageMs);
   }
   const allSourcesReport = sources.every((gauge) => gauge?.lag && gauge.outage === null);
   const isKnown = sources.length > 0 && (allSourcesReport || lagMs > 0);

@@ -17,7 +17,7 @@ import { Requests, type StopMode, type SubmitOptions } from './requests.ts';
 import type { NodeFacts } from './state.ts';
 import { type LeaderOptions, type NodeLink, StepDriver } from './step-driver.ts';
 import type { JobView, TaskView } from './view-types.ts';
-import { viewJob, viewTasks } from './views.ts';
+import { viewTasks } from './views.ts';
 import type { Watchers } from './watchers.ts';
 
 /** Runs jobs; see `index.ts` for its use. */
@@ -213,14 +213,12 @@ export class Leader {
 
   /** The job `id`; null when there is none. */
   job(id: string): JobView | null {
-    return viewJob(this.#driver.state, id);
+    return this.#driver.view(id);
   }
 
   /** Every job in the control state, oldest first. */
   jobs(): JobView[] {
-    const views = [...this.#driver.state.control.jobs.keys()].map((id) =>
-      viewJob(this.#driver.state, id),
-    );
+    const views = [...this.#driver.state.control.jobs.keys()].map((id) => this.job(id));
     return views.filter((view) => view !== null);
   }
 

@@ -1,15 +1,19 @@
 /**
  * Finds a job's bottleneck (its "limit"), and estimates how many tasks that stage would need.
  *
- * The bottleneck is the last stage that is busy nearly all the time and has a backlog, which means
- * a long input queue or a backpressured producer. Stage 0 holds the sources.
+ * A stage is saturated if it is busy nearly all the time and has a backlog, which means a long input
+ * queue or a backpressured producer. The bottleneck is the busiest of these stages, and the last one
+ * of several that are equally busy. Stage 0 holds the sources.
  */
 
+import { TASKS_MAX } from '../job/index.ts';
 import { inputStages, queuedFor, sentTo } from './stage-graph.ts';
 import type { StageView } from './view-types.ts';
 
 /** A stage that is busy for this share of the time is saturated. */
 const WORKING_MIN = 0.9;
+/** Busy shares that differ by no more than this count as equal. */
+const WORKING_TOLERANCE = 0.06;
 /** The keys are skewed if one task's busy share exceeds the mean of the others by this much. */
 const SKEW_MIN = 0.25;
 /** Less backpressure than this share of the time occurs even when the consumer keeps up. */
@@ -30,20 +34,27 @@ export interface Limit {
 
 /** Null when the job keeps up, is paced, or waits for the disk. */
 export function limitOf(stages: readonly StageView[]): Limit | null {
-  for (let stage = stages.length - 1; stage > 0; stage--) {
-    const { time, busiest = 0, sharing, tasks, oneTaskReason } = stages[stage];
-    if (time === undefined || !hasBacklog(stages, stage)) continue;
-    if (time.working < WORKING_MIN && busiest < WORKING_MIN) continue;
-    const count = sharing ?? tasks;
-    const isOneTask = time.working < WORKING_MIN && hasBusyTask(stages[stage], count);
-    return {
-      stage,
-      isOneTask,
-      tasks: count,
-      needed: isOneTask || oneTaskReason ? null : neededTasks(stages, stage, count),
-    };
-  }
-  return null;
+  const saturated = [...stages.keys()].filter((stage) => isSaturated(stages, stage));
+  const workingOf = (stage: number): number =>
+    stages[stage].mostWorking ?? stages[stage].time?.working ?? 0;
+  const most = Math.max(...saturated.map(workingOf));
+  const stage = saturated.findLast((each) => most - workingOf(each) <= WORKING_TOLERANCE);
+  if (stage === undefined) return null;
+  const { time, sharing, tasks, oneTaskReason } = stages[stage];
+  const count = sharing ?? tasks;
+  const isOneTask = (time?.working ?? 0) < WORKING_MIN && hasBusyTask(stages[stage], count);
+  return {
+    stage,
+    isOneTask,
+    tasks: count,
+    needed: isOneTask || oneTaskReason ? null : neededTasks(stages, stage, count),
+  };
+}
+
+function isSaturated(stages: readonly StageView[], stage: number): boolean {
+  const { time, busiest = 0, mostWorking = 0 } = stages[stage];
+  if (stage === 0 || time === undefined) return false;
+  return Math.max(time.working, mostWorking, busiest) >= WORKING_MIN && hasBacklog(stages, stage);
 }
 
 /** Whether one of the `count` tasks that share the keys works clearly more than the others. */
@@ -67,10 +78,10 @@ function hasBacklog(stages: readonly StageView[], stage: number): boolean {
 
 /** tasks = seconds per record * source records per second * records at this stage per source record */
 function neededTasks(stages: readonly StageView[], stage: number, count: number): number | null {
-  const [{ wanted = 0 }] = stages;
-  const cost = costOf(stages[stage]);
-  if (cost === null) return null;
-  const needed = Math.ceil((cost / 1000) * wanted * tuplesOfOne(stages, stage));
+  const wanted = stages[0].trend?.wanted;
+  const { speed = 0, busyTasks = 0 } = stages[stage].trend ?? {};
+  if (wanted === undefined || speed === 0) return null;
+  const needed = Math.ceil((busyTasks / speed) * wanted * tuplesOfOne(stages, stage));
   return needed > count ? needed : null;
 }
 
@@ -124,9 +135,12 @@ export function describeLimit(stages: readonly StageView[]): string | null {
   if (limit === null) return null;
   const { isOneTask, tasks, needed } = limit;
   const { name, oneTaskReason } = stages[limit.stage];
-  if (oneTaskReason) return `${name} is the bottleneck; it can use only one task: ${oneTaskReason}`;
+  if (oneTaskReason)
+    return `${name} is the bottleneck; more tasks cannot help, because ${oneTaskReason}`;
   if (isOneTask)
     return `${name} is the bottleneck: one of its ${tasks} tasks receives the most frequent keys`;
+  if (needed !== null && needed > TASKS_MAX)
+    return `${name} is the bottleneck; even ${TASKS_MAX} tasks, the most that it can have, would not keep up`;
   const more = needed === null ? '' : `; it needs ${needed} tasks to keep up and has ${tasks}`;
   return `${name} is the bottleneck${more}`;
 }

@@ -16,6 +16,7 @@ import {
   withoutOptions,
 } from '../job/index.ts';
 import type { TableCopy } from '../wire/index.ts';
+import { ageInStage } from './record-ages.ts';
 import type { AttemptRecord, JobRun } from './state.ts';
 
 export interface TableView {
@@ -117,18 +118,17 @@ function copyOf(reader: AttemptRecord | undefined, source: number): Pick<TableVi
   return { copy };
 }
 
-/** A stage knows only how long records have waited in it, so their age on leaving the source is added. */
 function lagOf(
   reader: AttemptRecord | undefined,
   stages: readonly (AttemptRecord | undefined)[],
 ): number {
-  const { waitingMs: unreadMs = 0, passedMs = 0 } = reader?.gauge.lag ?? {};
-  const waits = stages.map((task) => {
-    const { waitingMs = 0, uncommittedMs = 0 } = task?.gauge.lag ?? {};
-    return Math.max(waitingMs, uncommittedMs);
+  const sources = reader === undefined ? [] : [reader.gauge];
+  const ages = stages.map((task) => {
+    if (task === undefined) return 0;
+    const { waitingMs = 0, uncommittedMs = 0 } = task.gauge.lag ?? {};
+    return ageInStage(task.gauge, Math.max(waitingMs, uncommittedMs), sources);
   });
-  const longest = Math.max(...waits);
-  return Math.max(unreadMs, longest === 0 ? 0 : passedMs + longest);
+  return Math.max(reader?.gauge.lag?.waitingMs ?? 0, ...ages);
 }
 
 /** Such as `copying: 3 of 10 tables read, 1,200 of about 4,000 rows`; null if no table is being copied. */

@@ -10,6 +10,7 @@ import { PREPARED, readFacts, type TaskStatus, taskStateFromWire } from '../wire
 import { rejectionsOf, removeRejections } from './eligible-nodes.ts';
 import { measure } from './gauge.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
+import { noteDeparture } from './record-ages.ts';
 import { recordFailure, reschedule } from './record-failure.ts';
 import { recordPrepared } from './standbys.ts';
 import type { AttemptPhase, AttemptRecord, Rejection } from './state.ts';
@@ -91,7 +92,9 @@ function updateGauge(
     measure(gauge, counts, at);
   }
   gauge.rate = report.rate;
+  gauge.reportedAt = at;
   gauge.lag = lag;
+  if (lag?.passedMs !== undefined) noteDeparture(gauge, lag.passedMs, at);
   gauge.isMovable = isMovable;
   gauge.views = views;
   gauge.copies = copies;

@@ -72,6 +72,7 @@ export interface JobEvent {
     | 'task-started'
     | 'task-restarted'
     | 'task-preparing'
+    | 'task-moved'
     | 'task-lost'
     | 'task-failed'
     | 'operator-restarted'
@@ -79,6 +80,8 @@ export interface JobEvent {
   readonly text: string;
   /** The address of the node, when a task is meant. */
   readonly vm?: string;
+  /** For a move, the address of the new node, and the reason as a clause. */
+  readonly move?: { readonly to: string; readonly why: string };
   readonly task?: string;
   readonly epoch?: number;
   readonly pids?: readonly number[];

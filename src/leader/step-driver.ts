@@ -36,6 +36,7 @@ import {
   type Order,
 } from './state.ts';
 import { step } from './step.ts';
+import type { JobView } from './view-types.ts';
 import { viewJob } from './views.ts';
 import { Watchers } from './watchers.ts';
 
@@ -110,7 +111,7 @@ export class StepDriver {
     this.#sampleInput = options.sampleInput ?? (async () => null);
     this.#state = initialState(control.term, control.state, options.homes);
     this.watchers = new Watchers(clock, {
-      view: (job) => viewJob(this.#state, job),
+      view: (job) => this.view(job),
       state: (job) => this.#state.control.jobs.get(job)?.state ?? null,
     });
     this.holds = new Holds({
@@ -125,6 +126,10 @@ export class StepDriver {
     for (const node of control.state.nodes.keys()) this.#startAbsenceTimer(node);
     this.feed({ kind: 'began', hold });
     if (options.rebalances) this.#keepBalancing();
+  }
+
+  view(job: string): JobView | null {
+    return viewJob(this.#state, job, this.#clock.wall());
   }
 
   get state(): LeaderState {

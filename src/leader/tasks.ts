@@ -179,7 +179,8 @@ function assign(job: JobTurn, { stage, index }: TaskPlace, node: string): void {
 
 /** Gives a task a new attempt on `node`. The present one runs until that is durable. */
 export function moveTask(job: JobTurn, attempt: AttemptRecord, node: string, why: string): void {
-  job.noteTask('task-lost', attempt, `is moving to ${job.addressOf(node)} ${why}`);
+  const move = { to: job.addressOf(node), why };
+  job.note({ ...job.taskEvent('task-moved', attempt, `is moving to ${move.to} ${why}`), move });
   assign(job, attempt, node);
 }
 

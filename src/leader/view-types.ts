@@ -7,6 +7,7 @@
 import type { Counts, JobCause, JobState } from '../control/index.ts';
 import type { Warning } from '../core/index.ts';
 import type { StagePart } from '../job/index.ts';
+import type { AbsentTasks } from './absent-tasks.ts';
 import type { TimeShares } from './gauge.ts';
 import type { LagView } from './lag.ts';
 import type { MirroredTables } from './mirrored-tables.ts';
@@ -48,10 +49,23 @@ export interface StageView {
   readonly speed?: number;
   /** For the sources, the records that arrive or are due per second; absent if all are there. */
   readonly wanted?: number;
+  /** The working share of its busiest task, averaged like `time`. */
+  readonly mostWorking?: number;
+  /** Its rates over the last minute; absent until they have been measured. */
+  readonly trend?: StageTrend;
   /** The part of a Python file that it runs; `of` is the stage as the user wrote it. */
   readonly part?: Pick<StagePart, 'of' | 'mode' | 'steps'>;
   /** The lowest watermark of its unfinished tasks; absent if it has no steps in event time. */
   readonly watermark?: WatermarkView;
+}
+
+export interface StageTrend {
+  /** Records consumed per second. */
+  readonly speed: number;
+  /** How many tasks this keeps busy. */
+  readonly busyTasks: number;
+  /** As in `StageView`. For followed input, it is absent until a few bursts could have been seen. */
+  readonly wanted?: number;
 }
 
 export interface UnfitNode {
@@ -95,6 +109,10 @@ export interface JobView extends LagView, ServerViews, MirroredTables {
   readonly retried?: number;
   /** The external systems that its tasks wait for, one message each; absent when there is none. */
   readonly outages?: readonly string[];
+  /** Present if it follows a source. */
+  readonly isFollowed?: true;
+  /** Of a live job; absent while all of its tasks are reporting. */
+  readonly absentTasks?: AbsentTasks;
   /** The job fails if its input ends with any of these; absent when there is none. */
   readonly absentColumns?: readonly AbsentColumn[];
   /** The live nodes that cannot run some of its tasks; absent when there is none. */

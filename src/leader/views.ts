@@ -24,6 +24,7 @@ import {
   tasksOf,
 } from '../job/index.ts';
 import { taskStateToWire } from '../wire/index.ts';
+import { viewAbsentTasks } from './absent-tasks.ts';
 import { isPaused, jobCause } from './causes.ts';
 import { sumCounts, taskCounts } from './counts.ts';
 import { type Gauge, meanShares } from './gauge.ts';
@@ -35,6 +36,7 @@ import { operatorRemarks } from './operator-remarks.ts';
 import { holdersIn, tasksIn } from './rescale.ts';
 import { viewServerViews } from './server-views.ts';
 import { shareOf } from './shared-counts.ts';
+import { viewRates, viewSourceRates } from './stage-rates.ts';
 import type { JobRun, LeaderState } from './state.ts';
 import { viewUnfitNodes } from './unfit-nodes.ts';
 import type { JobView, StageView, TaskView } from './view-types.ts';
@@ -60,8 +62,8 @@ export function isResting(state: JobState): boolean {
   return state === 'suspended' || !isLive(state);
 }
 
-/** The job `id`; null when it is not known. */
-export function viewJob(state: LeaderState, id: string): JobView | null {
+/** The job `id` at the wall time `now`; null when it is not known. */
+export function viewJob(state: LeaderState, id: string, now: number): JobView | null {
   const record = state.control.jobs.get(id);
   if (record === undefined) return null;
   const run = state.runs.get(id);
@@ -92,6 +94,8 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
     ...(isActive && jobWatermark(run, stages)),
     ...(isActive && viewUnfitNodes(state, run)),
     ...(isActive && viewAbsentColumns(run.plan, stages)),
+    ...(run?.plan.spec.sources.some(({ follow }) => follow) && { isFollowed: true }),
+    ...(isActive && viewAbsentTasks(state, { record, run }, now)),
     ...(isActive && viewLag(run)),
     ...(isActive && viewServerViews(run)),
     ...(run && viewMirroredTables(run, isActive)),
@@ -203,8 +207,9 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
       rate,
       ...load,
       ...shares,
-      ...(time === null ? {} : { time, ...viewSpeed(gauges) }),
-      ...(stage === 0 ? viewWanted(run, counts) : viewInputs(state, record, run, stage)),
+      ...(time && { time, mostWorking: Math.max(...measured.map(({ working }) => working)) }),
+      ...(stage === 0 ? viewSourceRates(run.plan.spec, gauges, counts) : viewRates(gauges)),
+      ...(stage > 0 && viewInputs(state, record, run, stage)),
       ...viewPart(run, stage, views),
       ...viewFormerWriter(run, stage),
       ...(oneTaskReason && { oneTaskReason }),
@@ -234,32 +239,9 @@ function viewInputs(
   return { ...inputs, sourceRecords: counts.out ?? 0 };
 }
 
-/** The records per second that the job has to handle: its rate limit, or less if fewer arrive. */
-function viewWanted({ plan, attempts }: JobRun, counts: Counts): Pick<StageView, 'wanted'> {
-  const { sources, rate: jobRate } = plan.spec;
-  // A rate of 0 means that there is no limit.
-  const sourcesRate = sources.some((source) => source.rate === 0) ? 0 : sum(sources, 'rate');
-  const pace = Math.min(...[jobRate, sourcesRate].filter((limit) => limit !== 0));
-  const isFollowed = sources.some(({ follow }) => follow);
-  if (!isFollowed) return Number.isFinite(pace) ? { wanted: pace } : {};
-  const { bytes = 0, in: records = 0 } = counts;
-  const bytesPerSecond = sum(gaugesOf({ attempts }, 0, sources.length), 'arriving');
-  const recordsPerSecond = bytes === 0 ? 0 : (bytesPerSecond * records) / bytes;
-  return { wanted: Math.min(pace, recordsPerSecond) };
-}
-
-/** There is no speed until the second measurement, because the first includes the operators' start. */
-function viewSpeed(gauges: readonly Gauge[]): Pick<StageView, 'speed'> {
-  return gauges.some(({ spans }) => spans > 1) ? { speed: sum(gauges, 'taking') } : {};
-}
-
 function gaugesOf({ attempts }: Pick<JobRun, 'attempts'>, stage: number, tasks: number): Gauge[] {
   const keys = Array.from({ length: tasks }, (_, index) => taskKey(stage, index));
   return keys.flatMap((key) => attempts.get(key)?.gauge ?? []);
-}
-
-function sum<K extends string>(all: readonly Readonly<Record<K, number>>[], name: K): number {
-  return all.reduce((total, each) => total + each[name], 0);
 }
 
 function viewSharing(

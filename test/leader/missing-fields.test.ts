@@ -67,8 +67,8 @@ test('a job has failed when no result has a column that its sink names', (t) => 
 test('one tuple with the field is enough, and the others are told', (t) => {
   const leader = grouped([4], [9]);
   t.is(leader.state, 'finished');
-  t.deepEqual(viewJob(leader.leader, 'j')?.remarks, [
+  t.deepEqual(viewJob(leader.leader, 'j', 0)?.remarks, [
     '9 of 10 inputs of s1 lack column 4 and share the empty key',
   ]);
-  t.is(viewJob(grouped([4], [0]).leader, 'j')?.remarks, undefined);
+  t.is(viewJob(grouped([4], [0]).leader, 'j', 0)?.remarks, undefined);
 });

@@ -46,7 +46,7 @@ export class Fleet {
   }
 
   get view() {
-    return viewJob(this.#state, 'job');
+    return viewJob(this.#state, 'job', 0);
   }
 
   get tasks() {

@@ -1,0 +1,48 @@
+/** The rates of a stage, from the gauges of its tasks. */
+import type { Counts } from '../control/index.ts';
+import type { JobSpec } from '../job/index.ts';
+import type { Gauge } from './gauge.ts';
+import type { StageView } from './view-types.ts';
+
+/** Over a shorter time, one burst would pass for the rate of the input. */
+const ARRIVAL_MS_MIN = 15_000;
+
+type Rates = Pick<StageView, 'speed' | 'wanted' | 'trend'>;
+
+/** There is no speed until the second measurement, because the first includes the operators' start. */
+export function viewRates(gauges: readonly Gauge[]): Rates {
+  const trends = gauges.flatMap(({ trend }) => trend ?? []);
+  if (trends.length === 0) return {};
+  return {
+    speed: sum(gauges, 'taking'),
+    trend: { speed: sum(trends, 'records'), busyTasks: sum(trends, 'workingMs') / 1000 },
+  };
+}
+
+/** Adds the records per second that the job has to handle: its rate limit, or less if fewer arrive. */
+export function viewSourceRates(spec: JobSpec, gauges: readonly Gauge[], counts: Counts): Rates {
+  const rates = viewRates(gauges);
+  const { trend } = rates;
+  const pace = paceOf(spec);
+  if (!spec.sources.some(({ follow }) => follow)) {
+    if (!Number.isFinite(pace)) return rates;
+    return { ...rates, wanted: pace, ...(trend && { trend: { ...trend, wanted: pace } }) };
+  }
+  const { bytes = 0, in: records = 0 } = counts;
+  const wantedAt = (bytesPerSecond: number): number =>
+    Math.min(pace, bytes === 0 ? 0 : (bytesPerSecond * records) / bytes);
+  const current = { ...rates, wanted: wantedAt(sum(gauges, 'arriving')) };
+  const trends = gauges.flatMap((gauge) => gauge.trend ?? []);
+  if (trend === undefined || trends.every(({ spanMs }) => spanMs < ARRIVAL_MS_MIN)) return current;
+  return { ...current, trend: { ...trend, wanted: wantedAt(sum(trends, 'arrivedBytes')) } };
+}
+
+/** Infinite without a rate limit, which a spec writes as 0. */
+function paceOf({ sources, rate: jobRate }: JobSpec): number {
+  const sourcesRate = sources.some((source) => source.rate === 0) ? 0 : sum(sources, 'rate');
+  return Math.min(...[jobRate, sourcesRate].filter((limit) => limit !== 0));
+}
+
+function sum<K extends string>(all: readonly Readonly<Record<K, number>>[], name: K): number {
+  return all.reduce((total, each) => total + each[name], 0);
+}
