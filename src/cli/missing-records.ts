@@ -1,50 +1,12 @@
 /** The exit code of a command that leaves a job with dead letters, or with paused tables. */
 import type { Service } from '../api/index.ts';
 import { fault } from '../core/index.ts';
-import {
-  countLetters,
-  earlierLettersFileName,
-  type JobSpec,
-  pausedTables,
-  readDeadLetters,
-  readLetterLimit,
-  readsNewFiles,
-} from '../job/index.ts';
+import { type OpenLetters, openLetters } from '../health/index.ts';
+import { pausedTables, readLetterLimit } from '../job/index.ts';
 import { listOfTables } from '../job-compiler/index.ts';
-import { isScheduledLoad } from '../job-manager/index.ts';
 import { endedAtSavepoint, type JobView } from '../leader/index.ts';
 
 type CommandFor = (words: readonly string[]) => string;
-
-interface OpenLetters {
-  readonly own: number;
-  /** Those of a savepoint or of the earlier runs of a load, whose results the job continues. */
-  readonly earlier: number;
-  /** Those of earlier runs over other input. The job only stores them, and its own results do not lack them. */
-  readonly kept: number;
-}
-
-export async function openLetters(service: Service, job: string): Promise<OpenLetters> {
-  const { own, earlier } = await countLetters(service, job);
-  if (earlier === 0) return { own, earlier, kept: 0 };
-  const spec = await service.spec(job);
-  const isLoad = readsNewFiles(spec) || isScheduledLoad({ id: job, spec });
-  const continued = isLoad ? earlier : await countRestored(service, job, spec);
-  return { own, earlier: continued, kept: earlier - continued };
-}
-
-async function countRestored(
-  service: Service,
-  job: string,
-  { savepoint }: JobSpec,
-): Promise<number> {
-  if (savepoint === undefined) return 0;
-  let count = 0;
-  for await (const letter of readDeadLetters(service.read(earlierLettersFileName(job)))) {
-    if (letter.savepoint === savepoint.id) count += 1;
-  }
-  return count;
-}
 
 /** As `missingRecords`. @throws DEAD_LETTERS */
 export async function checkDeadLetters(

@@ -13,9 +13,10 @@ import { dataDir } from '../storage/index.ts';
 import { type ClusterKeys, makeKeyFile, ownerKeyFile, readKeyFile } from '../transport/index.ts';
 import type { Command } from './command.ts';
 import type { CommandLine } from './command-line.ts';
-import { clusterOf, targetOf } from './commands/reach.ts';
+import { clusterOf, commandSpeller, targetOf } from './commands/reach.ts';
 import { type Io, write } from './io.ts';
 import type { FlagName } from './options.ts';
+import { commandAt } from './reach-words.ts';
 
 const GROUP = 0o070;
 
@@ -67,7 +68,11 @@ export async function serveNode(
   supervisor: NodeSupervisor,
 ): Promise<OpenPage> {
   const { supervisedPlace } = await import('../page/index.ts');
-  return servePage(line, io, supervisedPlace(supervisor));
+  const keyFile = line.flags.keyFile === undefined ? null : resolve(io.cwd, line.flags.keyFile);
+  // A node has its address only while it is online.
+  const reach = (): string =>
+    commandAt({ addresses: [supervisor.node.address], keyFile }, line.flags.data, []);
+  return serve(line, io, { place: supervisedPlace(supervisor), reach });
 }
 
 /**
@@ -81,23 +86,24 @@ export async function storedTokenOf(
 ): Promise<string> {
   const { tokenOf } = await import('../page/index.ts');
   const { root, pageKey } = dataDir(resolve(io.cwd, line.flags.data));
-  const keyFile = clusterKeyFileOf(line, io);
+  const keyFile = await clusterKeyFileOf(line, io);
   if (keyFile === null && !existsSync(pageKey)) throw fault('PAGE_NEVER_SERVED', { dir: root });
   return tokenOf(await readKeyFile(keyFile ?? pageKey), use);
 }
 
-/** Null if the command is about a data directory. */
-function clusterKeyFileOf(line: CommandLine, io: Io): string | null {
+/** Null if the command is about the local jobs of a data directory. A node without --key-file has the user's default key. */
+async function clusterKeyFileOf(line: CommandLine, io: Io): Promise<string | null> {
   const { keyFile } = line.flags;
   if (keyFile !== undefined) return resolve(io.cwd, keyFile);
-  return targetOf(line, io).kind === 'cluster' ? ownerKeyFile() : null;
+  if (line.words[0] === 'node' || targetOf(line, io).kind === 'cluster') return ownerKeyFile();
+  const mayBeNode = existsSync(ownerKeyFile()) && (await clusterOf(line, io)) !== null;
+  return mayBeNode ? ownerKeyFile() : null;
 }
 
 /** The secret of the cluster, whose nodes all have the same link; otherwise that of the data directory. */
-async function keysOf(line: CommandLine, io: Io): Promise<ClusterKeys> {
-  const keyFile = clusterKeyFileOf(line, io);
+async function keysOf(keyFile: string | null, data: string): Promise<ClusterKeys> {
   if (keyFile !== null) return readKeyFile(keyFile);
-  const { root, pageKey } = dataDir(resolve(io.cwd, line.flags.data));
+  const { root, pageKey } = dataDir(data);
   await mkdir(root, { recursive: true, mode: 0o700 });
   await makeKeyFile(pageKey).catch((error: unknown) => {
     if (!isFault(error, 'KEY_FILE_EXISTS')) throw error;
@@ -109,7 +115,16 @@ async function keysOf(line: CommandLine, io: Io): Promise<ClusterKeys> {
 }
 
 /** Serves the web UI. Only a terminal gets the link with its token, because a log would keep it. */
-export async function servePage(line: CommandLine, io: Io, place: Place): Promise<OpenPage> {
+export function servePage(line: CommandLine, io: Io, place: Place): Promise<OpenPage> {
+  return serve(line, io, { place, reach: () => commandSpeller(line, io)([]) });
+}
+
+/** @param reach gives `rainstorm`, with the options that make a command reach `place` */
+async function serve(
+  line: CommandLine,
+  io: Io,
+  { place, reach }: { readonly place: Place; readonly reach: () => string },
+): Promise<OpenPage> {
   const { uiBind, uiCert, uiHost, uiActions: mayStop } = line.flags;
   const { openPage, tokenOf } = await import('../page/index.ts');
   const { host, port } = addressOf(uiBind, '--ui-bind');
@@ -118,7 +133,9 @@ export async function servePage(line: CommandLine, io: Io, place: Place): Promis
     const problem = `--ui-bind ${uiBind} is reachable from other machines, so it requires --ui-cert, or --ui-host behind a reverse proxy`;
     throw fault('USAGE', { problem });
   }
-  const keys = await keysOf(line, io);
+  const data = resolve(io.cwd, line.flags.data);
+  const keyFile = await clusterKeyFileOf(line, io);
+  const keys = await keysOf(keyFile, data);
   const page = await openPage({
     place,
     clock: io.clock,
@@ -131,17 +148,16 @@ export async function servePage(line: CommandLine, io: Io, place: Place): Promis
     token: tokenOf(keys, 'page'),
     metricsToken: place.isOneNode ? tokenOf(keys, 'metrics') : null,
     mayStop,
+    reach: () => reach().slice('rainstorm'.length),
     maySample: line.flags.uiSamples || !isOpen,
   });
-  const link = io.stderr.isTTY ? page.link : linkWithoutToken(page.link, line, io);
+  const secret = keyFile === null ? ['--data', data] : ['--key-file', keyFile];
+  const link = io.stderr.isTTY ? page.link : linkWithoutToken(page.link, secret);
   await write(io.stderr, `Open ${link}\n`);
   return page;
 }
 
-function linkWithoutToken(link: string, line: CommandLine, io: Io): string {
-  const keyFile = clusterKeyFileOf(line, io);
-  const secret =
-    keyFile === null ? ['--data', resolve(io.cwd, line.flags.data)] : ['--key-file', keyFile];
+function linkWithoutToken(link: string, secret: readonly string[]): string {
   const command = joinShellWords(['rainstorm', 'ui', '--token', ...secret]);
   return `${link.slice(0, link.indexOf('#'))}#TOKEN, with the token that \`${command}\` prints`;
 }

@@ -1,5 +1,6 @@
 /** The tables of a mirror in `rainstorm status` and in the progress display. */
 import { humanCount, lagText } from '../core/index.ts';
+import { tablesByUrgency } from '../health/index.ts';
 import {
   describeCopiedRows,
   describeCopy,
@@ -11,13 +12,12 @@ import { renderTable, type Terminal, visible } from './format/index.ts';
 /** So many tables fit a screen. Those that need attention come first. */
 const LISTED_MAX = 20;
 const NAMED_MAX = 3;
-const URGENCY: readonly TableView['state'][] = ['paused', 'waiting', 'copying', 'following'];
 
 /** One line for all of them; null if there is nothing to report. */
 export function tablesCondition({ tables = [] }: MirroredTables): string | null {
   const paused = tables.filter(({ state }) => state === 'paused').map(({ name }) => name);
   const more = paused.length > NAMED_MAX ? ` and ${paused.length - NAMED_MAX} more` : '';
-  const slowest = sorted(tables.filter(({ state }) => state === 'following')).at(0);
+  const slowest = tablesByUrgency(tables.filter(({ state }) => state === 'following')).at(0);
   const texts = [
     paused.length > 0 && `paused: ${paused.slice(0, NAMED_MAX).join(', ')}${more}`,
     describeCopy({ tables }),
@@ -27,7 +27,7 @@ export function tablesCondition({ tables = [] }: MirroredTables): string | null 
 }
 
 export function renderTables(tables: readonly TableView[], terminal: Terminal): string {
-  const all = sorted(tables);
+  const all = tablesByUrgency(tables);
   const paused = all.filter(({ state }) => state === 'paused').length;
   const listed = all.slice(0, Math.max(LISTED_MAX, paused));
   const rows = listed.map(({ name, state, lagMs, copy }) => [
@@ -45,17 +45,6 @@ export function renderTables(tables: readonly TableView[], terminal: Terminal): 
   const rest = all.slice(listed.length);
   const lines = [...(rest.length > 0 ? [restText(rest)] : []), ...reasonsOf(all)];
   return [renderTable(columns, rows, terminal), ...lines.map(visible)].join('\n');
-}
-
-function sorted(tables: readonly TableView[]): TableView[] {
-  const isBeingRead = ({ copy }: TableView): number => Number(!copy?.isDone && !!copy?.rows);
-  return tables.toSorted(
-    (a, b) =>
-      URGENCY.indexOf(a.state) - URGENCY.indexOf(b.state) ||
-      isBeingRead(b) - isBeingRead(a) ||
-      (b.lagMs ?? 0) - (a.lagMs ?? 0) ||
-      a.name.localeCompare(b.name, 'en', { numeric: true }),
-  );
 }
 
 function restText(rest: readonly TableView[]): string {

@@ -231,8 +231,12 @@ export function resultNameOf(
 
 /** Describes the input that failed, such as `line 5 of in.txt: "some text"`. */
 export function inputOf(letter: DeadLetterLine, naming: InputNaming): string {
-  const origin = isRejected(letter) ? originOfRejected(letter) : originOfFailed(letter, naming);
-  return `${origin}: ${JSON.stringify(truncate(letter.value, VALUE_CHARS_MAX))}`;
+  return `${letterOrigin(letter, naming)}: ${JSON.stringify(truncate(letter.value, VALUE_CHARS_MAX))}`;
+}
+
+/** Where that input came from, such as `line 5 of in.txt`. */
+export function letterOrigin(letter: DeadLetterLine, naming: InputNaming): string {
+  return isRejected(letter) ? originOfRejected(letter) : originOfFailed(letter, naming);
 }
 
 function originOfRejected({ id, stage }: DeadLetterLine): string {

@@ -54,6 +54,7 @@ export {
   isRejected,
   isRejectedWriter,
   jsonLines,
+  letterOrigin,
   madeBeside,
   madeOfSeveral,
   type Resend,

@@ -4,26 +4,18 @@
  * Each answer has a headline (`says`), a detail (`more`) and the part of the UI that it is `about`.
  * It is bad when the user must act. A problem that repairs itself is reported, but is not bad.
  */
-import { humanBytes, humanCount, roughDuration } from '../core/index.ts';
-import { sumOfLate } from '../job/index.ts';
-import { describeStaleViews, isResting } from '../leader/index.ts';
-import { backlogOf } from './backlog.ts';
-import { type ClusterFacts, deadOf, type Facts, type JobFacts, lateOf } from './facts.ts';
+import { humanBytes, roughDuration } from '../core/index.ts';
+import type { ClusterFacts, Facts, JobFacts } from './facts.ts';
 import {
   failureReply,
+  interruptionReply,
+  isLive,
+  keepingUpReply,
+  processedReply,
   type Reply,
-  suspensionReply,
-  unfinishedReply,
-  unreadInputReply,
-} from './halted-jobs.ts';
-import { trailingText } from './lag-text.ts';
+} from './job-answers.ts';
 import type { Answer } from './view.ts';
 import { leaderlessFiles, leaderlessText, livingVoters, majorityOf, votersText } from './voters.ts';
-
-/** An operator with more restarts than this in one attempt is reported as crashing. */
-const RESTARTS_MANY = 100;
-/** The states of a task that is not running yet. */
-const STARTING_STATES = ['waiting', 'assigned', 'ordered', 'starting', 'recovering'];
 
 export function answersOf(facts: Facts): Answer[] {
   return [
@@ -73,7 +65,8 @@ function ifJobsKnown(facts: Facts, answer: (facts: Facts) => Reply): Reply {
 /** A cluster that cannot run jobs matters more than one job's failure. */
 function runningReply(facts: Facts): Reply {
   const reply = nodesReply(facts);
-  return reply.isBad ? reply : (failureReply(facts) ?? reply);
+  if (reply.isBad) return reply;
+  return failureReply(facts) ?? interruptionReply(facts) ?? reply;
 }
 
 function nodesReply({ cluster, jobs, jobsMissing, at }: Facts): Reply {
@@ -114,10 +107,6 @@ function nodesReply({ cluster, jobs, jobsMissing, at }: Facts): Reply {
   };
 }
 
-function isLive({ view }: JobFacts): boolean {
-  return !isResting(view.state);
-}
-
 function runningText(live: readonly JobFacts[], at: number): string {
   if (live.length === 0) return 'No jobs are running';
   if (live.length > 1) return `${live.length} jobs are running`;
@@ -127,7 +116,7 @@ function runningText(live: readonly JobFacts[], at: number): string {
   return `${name} has been running for ${roughDuration(at - (startedAt ?? submittedAt))}`;
 }
 
-/** Names the node that died last, and says whether the tasks have recovered. */
+/** Names the node that died last. It is shown only while all tasks are running. */
 function goneText(
   { goneSince }: ClusterFacts,
   gone: ClusterFacts['members'],
@@ -138,110 +127,8 @@ function goneText(
   )[0];
   const since = goneSince.get(newest.id);
   const when = since === undefined ? '' : ` ${roughDuration(at - since)} ago`;
-  const tasks = live.flatMap((job) => job.tasks);
   const death = `${newest.address} died${when}`;
-  if (tasks.length === 0) return death;
-  const isMoving = tasks.some(({ state }) => STARTING_STATES.includes(state));
-  return `${death}; its tasks ${isMoving ? 'are being moved' : 'have recovered'}`;
-}
-
-function keepingUpReply(facts: Facts): Reply {
-  const live = facts.jobs.filter(isLive);
-  const problem = delayReply(live) ?? unreadInputReply(facts) ?? suspensionReply(facts);
-  return problem ?? { says: 'Yes', isBad: false, more: progressText(live), about: 'jobs' };
-}
-
-/** Null if the live jobs keep up. */
-function delayReply(live: readonly JobFacts[]): Reply | null {
-  for (const { name, job, outages } of live.map(({ view }) => view)) {
-    if (outages === undefined) continue;
-    const about = { job, tab: 'tasks' } as const;
-    return { says: `No, ${name} is paused`, isBad: true, more: outages[0], about };
-  }
-  for (const { view } of live) {
-    const [stale] = describeStaleViews(view);
-    if (stale !== undefined)
-      return { says: `No, ${view.name} has a stale view`, isBad: true, more: stale, about: 'jobs' };
-  }
-  const behind = live
-    .map((facts) => ({ name: facts.view.name, job: facts.view.job, ...backlogOf(facts) }))
-    .filter(({ isBehind }) => isBehind)
-    .sort((a, b) => b.behindMs - a.behindMs);
-  if (behind.length === 0) return null;
-  const [{ name, job, behindMs, isGrowing }, ...others] = behind;
-  const more = `${roughDuration(behindMs)} behind, ${isGrowing ? 'lag increasing' : 'catching up'}`;
-  const says =
-    others.length === 0 ? `No, ${name} is behind` : `No, ${behind.length} jobs are behind`;
-  return {
-    says,
-    isBad: true,
-    more: others.length === 0 ? more : `${name}: ${more}`,
-    about: { job, tab: 'tasks' },
-  };
-}
-
-/** For jobs that keep up. */
-function progressText(live: readonly JobFacts[]): string {
-  if (live.length === 0) return 'No backlog';
-  const left = live.flatMap((facts) => backlogOf(facts).leftMs ?? []);
-  if (left.length > 0) return `About ${roughDuration(Math.max(...left))} remaining`;
-  for (const facts of live.toSorted((a, b) => (b.view.lagMs ?? 0) - (a.view.lagMs ?? 0))) {
-    const trailing = trailingText(facts, backlogOf(facts));
-    if (trailing !== null) return live.length === 1 ? trailing : `${facts.view.name}: ${trailing}`;
-  }
-  const timed = live.find(({ view }) => view.watermark !== undefined)?.view;
-  if (timed?.watermark === undefined) return 'All input so far is processed';
-  // Windows, joins and timers keep their results until the watermark has passed them.
-  const results = live.length === 1 ? 'results' : `results of ${timed.name}`;
-  return `All input so far is read; ${results} may wait for the watermark, held back by ${timed.watermark.heldBy}`;
-}
-
-/** Reports the worst of: a failed job, dead letters, a crashing operator, and dropped late records. */
-function processedReply(facts: Facts): Reply {
-  const { jobs } = facts;
-  const unfinished = unfinishedReply(facts);
-  if (unfinished !== null) return unfinished;
-  const late = jobs.flatMap((job) => lateOf(job).map((each) => ({ ...each, view: job.view })));
-  const dropped = sumOfLate(late, 'dropped');
-  const dead = jobs.filter((job) => deadOf(job) > 0);
-  if (dead.length > 0) {
-    const sum = dead.reduce((total, job) => total + deadOf(job), 0);
-    const [{ view }] = dead.toSorted((a, b) => deadOf(b) - deadOf(a));
-    const stage = view.stages.find(({ counts }) => (counts.dead ?? 0) > 0)?.name;
-    const about = { job: view.job, tab: 'letters' } as const;
-    const andLate = dropped > 0 ? ` and ${humanCount(dropped)} dropped as late` : '';
-    return {
-      says: `No, ${humanCount(sum)} failed${andLate}`,
-      isBad: true,
-      more: `${view.name}: stage ${stage}`,
-      about,
-    };
-  }
-  const crashing = jobs
-    .filter(isLive)
-    .flatMap(({ tasks }) => tasks)
-    .find(({ counts }) => (counts.restarts ?? 0) > RESTARTS_MANY);
-  if (crashing !== undefined) {
-    const more = `Its operator has restarted ${humanCount(crashing.counts.restarts)} times`;
-    return {
-      says: `No, ${crashing.name} keeps crashing`,
-      isBad: true,
-      more,
-      about: { job: crashing.job, tab: 'log' },
-    };
-  }
-  const [worst] = late.filter(({ isHandled }) => !isHandled).sort((a, b) => b.count - a.count);
-  if (worst !== undefined) {
-    return {
-      says: `No, ${humanCount(dropped)} dropped as late`,
-      isBad: true,
-      more: `${worst.view.name}: step ${worst.step}. Raise late=, or handle late records`,
-      about: { job: worst.view.job, tab: 'tasks' },
-    };
-  }
-  const handled = sumOfLate(late, 'handled');
-  const more = handled > 0 ? `; ${humanCount(handled)} late, passed to late() or on_late` : '';
-  return { says: 'Yes', isBad: false, more: `No dead letters${more}`, about: 'jobs' };
+  return live.length === 0 ? death : `${death}; its tasks have recovered`;
 }
 
 /** Files are replicated in partitions called points, which `health` counts by their state. */

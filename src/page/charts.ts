@@ -9,8 +9,9 @@
 import type { Service } from '../api/index.ts';
 import { HISTORY_STEP_MS, type RecentLine, recentLine, recentName } from '../job-manager/index.ts';
 import { isResting, type JobEvent } from '../leader/index.ts';
+import { marksOf } from './chart-marks.ts';
 import { eventsOf, linesOf } from './json-lines.ts';
-import type { Chart, ChartMark, JobCharts } from './view.ts';
+import type { Chart, JobCharts } from './view.ts';
 
 const HOUR_MS = 3_600_000;
 /** Lines that are further apart have a gap between them: the job was suspended, or had no leader. */
@@ -103,50 +104,4 @@ function ratesOf(
     if (restarts.some((restart) => before.at < restart && restart <= at)) return null;
     return (growth * 1000) / (at - before.at);
   });
-}
-
-/** Restarts that follow each other closely are one mark: a lost node restarts many tasks. */
-function marksOf(events: readonly JobEvent[]): ChartMark[] {
-  const groups: { readonly kind: ChartMark['kind']; readonly events: JobEvent[] }[] = [];
-  for (const event of withoutPlannedStarts(events)) {
-    const kind = kindOf(event);
-    if (kind === null) continue;
-    const last = groups.at(-1);
-    const followsRestart =
-      last?.kind === 'restart' && event.at - last.events[0].at < HISTORY_STEP_MS;
-    if (kind === 'restart' && followsRestart) last.events.push(event);
-    else groups.push({ kind, events: [event] });
-  }
-  return groups.map(({ kind, events: group }) => ({ at: group[0].at, kind, text: textOf(group) }));
-}
-
-/** An update starts every task again, so a task's first start after it is no restart. */
-function* withoutPlannedStarts(events: readonly JobEvent[]): Generator<JobEvent> {
-  let startedSinceUpdate: Set<string | undefined> | null = null;
-  for (const event of events) {
-    if (event.kind === 'job-updated') startedSinceUpdate = new Set();
-    const isStart = event.kind === 'task-started' || event.kind === 'task-restarted';
-    if (isStart && startedSinceUpdate !== null && !startedSinceUpdate.has(event.task)) {
-      startedSinceUpdate.add(event.task);
-    } else {
-      yield event;
-    }
-  }
-}
-
-function kindOf({ kind, text }: JobEvent): ChartMark['kind'] | null {
-  if (kind === 'task-restarted' || kind === 'operator-restarted') return 'restart';
-  if (kind === 'job-updated') return 'update';
-  // Other events of this kind are advice, or the end of a rescale.
-  return kind === 'stage-scaled' && text.includes(' is scaling from ') ? 'rescale' : null;
-}
-
-function textOf(group: readonly JobEvent[]): string {
-  const shortNames = group.flatMap(({ task }) => task?.replace(/^.*\//, '') ?? []);
-  const tasks = [...new Set(shortNames)];
-  // "job NAME (ID) ..." becomes "NAME ...".
-  if (tasks.length === 0) return group[0].text.replace(/^job (\S+) \(\w+\)/, '$1');
-  const names = tasks.length > 3 ? `${tasks.length} tasks` : tasks.join(', ');
-  const isOperator = group.every(({ kind }) => kind === 'operator-restarted');
-  return isOperator ? `the operator process of ${names}` : names;
 }

@@ -1,6 +1,7 @@
 /** What a view is made of, as the nodes say it. */
 
 import type { ControlRow, MemberRow, PointsRow, ViewCost } from '../api/index.ts';
+import type { JobHealth } from '../health/index.ts';
 import { type JobSpec, type LateCount, lateCounts } from '../job/index.ts';
 import type { JobView, TaskView } from '../leader/index.ts';
 
@@ -9,8 +10,7 @@ export interface JobFacts {
   readonly tasks: readonly TaskView[];
   /** Null for one that cannot be read. */
   readonly spec: JobSpec | null;
-  /** Dead letters that `dlq retry` has retried. A record that fails again is a new dead letter. */
-  readonly retaken: number;
+  readonly health: JobHealth;
   /** The tables, views and outputs of its queries; absent until they are known. */
   readonly costs?: readonly ViewCost[] | undefined;
 }
@@ -47,27 +47,17 @@ export interface Facts extends JobsFacts {
   /** Bytes that are free on the disk of the only machine; null where that is not known. */
   readonly diskFree: number | null;
   readonly mayStop: boolean;
+  /** See `PageView`. */
+  readonly reach: string;
 }
 
-/** The failed jobs whose name no other job has taken since. */
-export function unresolvedFailures(views: readonly JobView[]): JobView[] {
-  const isReplaced = (failed: JobView): boolean =>
-    views.some(
-      (other) =>
-        other.name === failed.name && other.submittedAt > failed.submittedAt && !other.isPending,
-    );
-  return views.filter((view) => view.state === 'failed' && !isReplaced(view));
-}
-
-/** The dead letters of a job that have not been retried. */
-export function deadOf({ view, retaken }: Pick<JobFacts, 'view' | 'retaken'>): number {
-  return Math.max(0, allDeadOf(view) - retaken);
+/** Whether no later one of `views` has taken the name of `view`. */
+export function isCurrent(view: JobView, views: readonly JobView[]): boolean {
+  return !views.some(
+    (other) => other.name === view.name && other.submittedAt > view.submittedAt && !other.isPending,
+  );
 }
 
 export function lateOf({ view, spec }: Pick<JobFacts, 'view' | 'spec'>): LateCount[] {
   return view.stages.flatMap(({ stage, counts }) => lateCounts(spec, stage, counts));
-}
-
-export function allDeadOf({ stages }: JobView): number {
-  return stages.reduce((sum, { counts }) => sum + (counts.dead ?? 0), 0);
 }

@@ -18,8 +18,7 @@ import {
 } from '../core/index.ts';
 import { allSinksOf, recordsIn, recordsOut } from '../job/index.ts';
 import { costOf, inputStages, limitOf, queuedFor, type StageView } from '../leader/index.ts';
-import type { Backlog } from './backlog.ts';
-import { deadOf, type JobFacts } from './facts.ts';
+import type { JobFacts } from './facts.ts';
 import type { FlowPart } from './view.ts';
 
 /** A queue is shown when it holds more than this many seconds of work. */
@@ -28,13 +27,13 @@ const SHOWN_QUEUE_SECONDS = 0.5;
 const BACKPRESSURED_SHARE = 0.3;
 
 /** Walks the stages depth first from the sources. A stage is drawn in the first row to reach it. */
-export function flowRows(facts: JobFacts, backlog: Backlog, isLive: boolean): FlowPart[][] {
-  const { view, spec } = facts;
+export function flowRows(facts: JobFacts, isLive: boolean): FlowPart[][] {
+  const { view, spec, health } = facts;
   const { stages } = view;
-  const hasDead = deadOf(facts) > 0;
-  const limit = isLive ? limitOf(stages) : null;
+  const hasDead = health.deadLetters > 0;
+  const limit = health.running.answer === 'yes' ? limitOf(stages) : null;
   const sinks = spec ? allSinksOf({ id: view.job, spec }) : [];
-  const rows: FlowPart[][] = [[sourceEnd(stages[0], { spec, backlog, isLive })]];
+  const rows: FlowPart[][] = [[sourceEnd(facts, isLive)]];
   const drawn = new Set<number>();
   const extend = (row: FlowPart[], from: number): void => {
     const consumers = [...stages.keys()].filter((to) => inputStages(stages, to).includes(from));
@@ -100,34 +99,40 @@ function outRate({ speed = 0, counts }: StageView): string {
   return humanRate(taken === 0 ? 0 : (speed * out) / taken);
 }
 
-interface SourceFacts {
-  readonly spec: JobFacts['spec'];
-  readonly backlog: Backlog;
-  readonly isLive: boolean;
-}
-
-function sourceEnd(source: StageView, { spec, backlog, isLive }: SourceFacts): FlowPart {
+function sourceEnd({ view, spec, health }: JobFacts, isLive: boolean): FlowPart {
+  const [source] = view.stages;
   const names = spec?.sources.map(({ file }) => endName(file)) ?? ['source'];
   const name = names.length === 1 ? names[0] : `${names[0]} and ${names.length - 1} more`;
-  const { bytes = 0, unread = 0, in: read = 0, unreadLog, unreadRecords, copying } = source.counts;
+  const { bytes = 0, unread = 0, in: read = 0, copying } = source.counts;
   if (isLive && copying !== undefined) {
     const lines = ['copying a snapshot', `${humanCount(copying)} so far`];
     return { kind: 'end', name, lines, isBad: false };
   }
-  const isFollowed = spec?.sources.some(({ follow }) => follow) ?? false;
   // Nothing watches the source of a resting job, so its last figures say nothing about the backlog.
-  if (isFollowed && !isLive) return { kind: 'end', name, lines: ['not being read'], isBad: false };
-  let lag = `${shortCount(backlog.tuples)} unread`;
-  if (unreadRecords !== undefined) lag = `consumer lag ${shortCount(unreadRecords)}`;
-  else if (unreadLog !== undefined) lag = `${humanBytes(unreadLog)} of log unread`;
-  const current = backlog.behindMs > 0 ? `${lagText(backlog.behindMs)} behind` : 'caught up';
-  const lines = isFollowed
-    ? [`${humanRate(source.wanted ?? 0)} arriving`, unread === 0 ? current : lag]
+  if (view.isFollowed && !isLive)
+    return { kind: 'end', name, lines: ['not being read'], isBad: false };
+  const lines = view.isFollowed
+    ? [
+        `${humanRate(source.trend?.wanted ?? source.wanted ?? 0)} arriving`,
+        sourceLagText({ view, health }),
+      ]
     : [
         `${humanPercent(bytes, bytes + unread)} of ${humanBytes(bytes + unread)}`,
         `${humanCount(read)} read`,
       ];
-  return { kind: 'end', name, lines, isBad: isLive && backlog.isBehind };
+  return { kind: 'end', name, lines, isBad: health.keepingUp.reason === 'behind' };
+}
+
+function sourceLagText({ view, health }: Pick<JobFacts, 'view' | 'health'>): string {
+  const { unreadLog, unreadRecords } = view.stages[0].counts;
+  if (health.keepingUp.reason === 'caught-up') return 'caught up';
+  if (health.keepingUp.answer === 'unknown') return 'lag unknown';
+  if (unreadRecords) return `consumer lag ${shortCount(unreadRecords)}`;
+  if (unreadLog) return `${humanBytes(unreadLog)} of log unread`;
+  if (view.lagMs) return `${lagText(view.lagMs)} behind`;
+  const records = health.backlog?.records;
+  if (records) return `${shortCount(records)} to process`;
+  return view.lagMs === 0 ? 'caught up' : 'lag unknown';
 }
 
 /** The last part of a path. */
@@ -181,7 +186,7 @@ function activityText(shares: Record<'working' | 'heldBack' | 'syncing', number>
   return `${percent(working)}% busy`;
 }
 
-export function percent(share: number): number {
+function percent(share: number): number {
   return Math.round(share * 100);
 }
 

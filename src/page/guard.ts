@@ -3,7 +3,7 @@
  *
  *   G1  `Host` must be one of the server's names, which defeats DNS rebinding. A scrape that presents the metrics
  *       token may use any name, because Prometheus addresses nodes by names that they do not know.
- *   G2  `Origin`, which browsers send with what a site asks of another one, is our own.
+ *   G2  `Origin`, which browsers send with what a site asks of another one, is our own or that of our proxy.
  *   G3  Only the empty page is given without the token; it is compared in constant time. The token of the metrics
  *       opens nothing else.
  *   G4  What changes something is asked by POST with JSON, which no form of another site can send.
@@ -13,6 +13,8 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 export interface Guard {
   /** Names and addresses without a port, as they stand in `Host`. */
   readonly hosts: ReadonlySet<string>;
+  /** The origins of proxies, which may replace `Host` with our address. */
+  readonly proxies: readonly string[];
   readonly token: string;
   /** Null where there are no metrics. */
   readonly metricsToken: string | null;
@@ -41,7 +43,7 @@ export function refusalOf({ method, path, headers }: Asked, guard: Guard): Refus
       problem: `the web UI is not served under the host name ${host ?? '(none)'}; open the link that rainstorm printed`,
     };
   }
-  if (origin !== undefined && !isOwn(origin, host)) {
+  if (origin !== undefined && !isOwn(origin, host, guard)) {
     return {
       status: 403,
       problem: 'cross-origin requests are not allowed; open the link that rainstorm printed',
@@ -72,12 +74,12 @@ export function refusalOf({ method, path, headers }: Asked, guard: Guard): Refus
 }
 
 /** `[::1]:7080` is `[::1]`. */
-function hostName(host: string): string {
+export function hostName(host: string): string {
   return host.toLowerCase().replace(/:\d+$/, '');
 }
 
-function isOwn(origin: string | readonly string[], host: string): boolean {
-  return origin === `http://${host}` || origin === `https://${host}`;
+function isOwn(origin: string | readonly string[], host: string, { proxies }: Guard): boolean {
+  return [`http://${host}`, `https://${host}`, ...proxies].some((own) => own === origin);
 }
 
 function isSame(given: unknown, wanted: string): boolean {

@@ -5,13 +5,11 @@ import {
   causeOf,
   type DeadLetterLine,
   deadLettersFileName,
+  type JobSpec,
+  letterOrigin,
   openLetterFilter,
-  type RetryEntry,
   readableTrace,
-  readDismissed,
-  readRetries,
   resultNameOf,
-  retriesFileName,
 } from '../job/index.ts';
 import { readShownLetters } from '../upgrade/index.ts';
 import type { LetterGroup, Letters } from './view.ts';
@@ -30,44 +28,26 @@ export async function lettersOf(service: Service, name: string): Promise<Letters
   const from = Math.max(0, file.length - READ_BYTES);
   // letters are numbered from the beginning of the file
   const isOpen = from === 0 ? await openLetterFilter(service, job) : () => true;
-  const { stages } = await service.spec(job);
+  const spec = await service.spec(job);
   const groups = new Map<string, LetterGroup>();
   let [number, retaken] = [0, 0];
   for await (const letter of readShownLetters(
     wholeLines(service.read(fileName, from), from > 0),
-    stages,
+    spec.stages,
   )) {
     number += 1;
     if (!isOpen(number)) {
       retaken += 1;
       continue;
     }
-    const key = JSON.stringify([letter.stage, kindOf(causeOf(letter))]);
-    const group = withLetter(
-      groups.get(key),
-      letter,
-      letter.offset ?? letter.source ?? resultNameOf(letter, stages),
-    );
-    groups.delete(key); // the newest group comes last
-    groups.set(key, group);
+    const id = JSON.stringify([letter.stage, kindOf(causeOf(letter))]);
+    const group = { id, ...withLetter(groups.get(id), letter, spec) };
+    groups.delete(id); // the newest group comes last
+    groups.set(id, group);
   }
   const newest = [...groups.values()].reverse();
   const isPart = from > 0 || newest.length > GROUPS_MAX;
   return { groups: newest.slice(0, GROUPS_MAX), retaken, isPart };
-}
-
-/** How many dead letters of the job with this id were retried or dismissed. */
-export async function retakenOf(service: Service, job: string): Promise<number> {
-  let count = await readDismissed(service, job);
-  const dismissed = count;
-  for (const [first, last] of (await retriesOf(service, job)).flatMap(({ letters }) => letters))
-    count += Math.max(0, last - Math.max(first - 1, dismissed));
-  return count;
-}
-
-async function retriesOf(service: Service, job: string): Promise<readonly RetryEntry[]> {
-  const [file] = await service.list(retriesFileName(job));
-  return file === undefined ? [] : readRetries(service.read(file.name));
 }
 
 /** What went wrong without the values that it went wrong with: those are other ones each time. */
@@ -78,8 +58,8 @@ function kindOf(cause: string): string {
 function withLetter(
   group: LetterGroup | undefined,
   letter: DeadLetterLine,
-  result: string | null,
-): LetterGroup {
+  spec: JobSpec,
+): Omit<LetterGroup, 'id'> {
   const { id, key, value, reason, trace, stage, at = null } = letter;
   return {
     stage,
@@ -89,7 +69,8 @@ function withLetter(
     to: at ?? group?.to ?? null,
     newest: {
       id,
-      result,
+      origin: letterOrigin(letter, spec),
+      result: letter.offset ?? letter.source ?? resultNameOf(letter, spec.stages),
       key: key.slice(0, TEXT_CHARS_MAX),
       value: value.slice(0, TEXT_CHARS_MAX),
       reason,

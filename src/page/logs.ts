@@ -26,25 +26,39 @@ function eventText(line: string): string {
   return `${new Date(at).toISOString()} ${text}\n`;
 }
 
-/** The log of a task, from byte `from` of its present file on. */
+interface TaskLogPlace {
+  readonly stage: number;
+  readonly index: number;
+  /** Where an earlier part ended, and on which node; null for the end of the log. */
+  readonly from: number | null;
+  readonly node: string | null;
+}
+
+/** The log of a task on the node of its current attempt. */
 export async function taskLog(
   service: Service,
-  job: string,
-  {
+  name: string,
+  place: TaskLogPlace,
+): Promise<LogPart> {
+  const { job } = await service.job(name);
+  const [{ files }, tasks] = await Promise.all([service.logs(job), service.tasks(job)]);
+  const isOfTask = ({
     stage,
     index,
-    from,
-  }: { readonly stage: number; readonly index: number; readonly from: number | null },
-): Promise<LogPart> {
-  const { files } = await service.logs((await service.job(job)).job);
-  const own = files.filter((file) => file.stage === stage && file.index === index && !file.older);
-  const newest = own.toSorted((a, b) => b.bytes - a.bytes).at(0);
-  if (newest === undefined) return { text: '', next: 0 };
+  }: {
+    readonly stage: number;
+    readonly index: number;
+  }): boolean => stage === place.stage && index === place.index;
+  // A node that has left the cluster has an id and no address: `host:port#boot id`.
+  const node = tasks.find(isOfTask)?.vm?.replace(/#.*/, '') ?? '';
+  const file = files.find((each) => isOfTask(each) && !each.older && each.vm === node);
+  if (file === undefined) return { text: '', next: 0, node };
+  const from = place.node === null || place.node === node ? place.from : null;
   // a log that was rotated is shorter than what was read of it
-  const isNew = from === null || from > newest.bytes;
-  const start = isNew ? Math.max(0, newest.bytes - PART_BYTES) : from;
-  if (start === newest.bytes) return { text: '', next: start };
-  return partOf(readFrom(service, newest, start), start, isNew && start > 0);
+  const isNew = from === null || from > file.bytes;
+  const start = isNew ? Math.max(0, file.bytes - PART_BYTES) : from;
+  if (start === file.bytes) return { text: '', next: start, node };
+  return { ...(await partOf(readFrom(service, file, start), start, isNew && start > 0)), node };
 }
 
 function readFrom(

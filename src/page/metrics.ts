@@ -6,17 +6,18 @@
 import type { MemberRow, NodeFigures, PointHealth, PointsRow, Service } from '../api/index.ts';
 import { fault, isFault, releaseVersion, systemClock, withTimeout } from '../core/index.ts';
 import type { JobView } from '../leader/index.ts';
+import { JobLetters } from './job-letters.ts';
+import { jobMetrics } from './job-metrics.ts';
+import {
+  counter,
+  gauge,
+  type Labels,
+  type Metric,
+  type Sample,
+  textOf,
+  unlabelled,
+} from './metric-format.ts';
 import type { Answering } from './places.ts';
-
-type Labels = Readonly<Record<string, string>>;
-type Sample = readonly [labels: Labels, value: number];
-
-interface Metric {
-  readonly name: string;
-  readonly type: 'counter' | 'gauge';
-  readonly help: string;
-  readonly samples: readonly Sample[];
-}
 
 const statuses = ['alive', 'suspect', 'dead', 'left'] as const satisfies MemberRow['status'][];
 const healths = ['complete', 'moving', 'short', 'lost'] as const satisfies PointHealth[];
@@ -27,15 +28,17 @@ const states = {
   syncing: 'syncing',
 } as const;
 
-/** An ended job is reported for this long, so that an alert on an abandoned job clears in the end. */
-const ENDED_JOB_MS = 24 * 3_600_000;
 /** Well below the default scrape timeout of 10 s. */
 const JOBS_LIMIT_MS = 3000;
 
 /** The media type of `metricsText`. */
 export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
-export async function metricsText({ service, cluster, name }: Answering): Promise<string> {
+export async function metricsText(
+  node: Answering,
+  letters = new JobLetters(systemClock),
+): Promise<string> {
+  const { service, cluster, name } = node;
   const figures = await service.figures();
   const metrics = [
     ...workMetrics(figures),
@@ -44,7 +47,10 @@ export async function metricsText({ service, cluster, name }: Answering): Promis
     ...poolMetrics(figures),
     ...processMetrics(figures),
   ];
-  if (cluster === null) metrics.push(...jobMetrics(await service.jobs(), systemClock.wall()));
+  const addJobs = async (jobs: readonly JobView[]): Promise<void> => {
+    metrics.push(...(await jobMetrics(jobs, { ...node, letters }, systemClock.wall())));
+  };
+  if (cluster === null) await addJobs(await service.jobs());
   else {
     const [members, points, { leader }] = await Promise.all([
       cluster.members(),
@@ -53,7 +59,7 @@ export async function metricsText({ service, cluster, name }: Answering): Promis
     ]);
     metrics.push(...clusterMetrics(members, points, leader !== null));
     // Only the leader reports the jobs, so that each has one series.
-    if (leader === name) metrics.push(...jobMetrics(await ledJobs(service), systemClock.wall()));
+    if (leader === name) await addJobs(await ledJobs(service));
   }
   return metrics.map(textOf).join('');
 }
@@ -101,82 +107,6 @@ async function ledJobs(service: Service): Promise<readonly JobView[]> {
     if (isFault(error)) return [];
     throw error;
   }
-}
-
-/** Series are labelled by name, so a live job or else the newest one stands for all jobs of its name. */
-function jobMetrics(jobs: readonly JobView[], nowMs: number): Metric[] {
-  const endOf = ({ endedAt }: JobView): number => endedAt ?? nowMs;
-  const recent = jobs.filter((job) => !job.isPending && nowMs - endOf(job) < ENDED_JOB_MS);
-  const newest = new Map(
-    recent.toSorted((a, b) => endOf(a) - endOf(b)).map((job) => [job.name, job]),
-  );
-  const samples = (read: (view: JobView) => number): Sample[] =>
-    [...newest].map(([job, view]) => [{ job }, read(view)]);
-  const seconds = (name: 'lagMs' | 'freshnessMs'): Sample[] =>
-    [...newest].flatMap(([job, { [name]: ms }]): Sample[] =>
-      ms === undefined ? [] : [[{ job }, ms / 1000]],
-    );
-  return [
-    gauge(
-      'rainstorm_lag_seconds',
-      'Age of the oldest commit of a followed source whose results have not reached their sink.',
-      seconds('lagMs'),
-    ),
-    gauge(
-      'rainstorm_freshness_seconds',
-      'The lag that the queries of the job may have, as set by --freshness.',
-      seconds('freshnessMs'),
-    ),
-    gauge(
-      'rainstorm_job_failed',
-      '1 if the job failed in the last 24 hours and has not been resumed, otherwise 0.',
-      samples(({ state }) => Number(state === 'failed')),
-    ),
-    gauge(
-      'rainstorm_job_outages',
-      'Tasks that are waiting for an unavailable external system.',
-      samples(({ outages = [] }) => outages.length),
-    ),
-    gauge(
-      'rainstorm_node_unfit',
-      '1 for each member that cannot run a task of the job.',
-      [...newest.values()].flatMap(unfitSamples),
-    ),
-    ...serverViewMetrics([...newest.values()]),
-  ];
-}
-
-function serverViewMetrics(jobs: readonly JobView[]): Metric[] {
-  const views = jobs.flatMap(({ name, serverViews = [] }) =>
-    serverViews.map((view) => ({ ...view, job: name })),
-  );
-  const samples = (figure: (view: (typeof views)[number]) => number): Sample[] =>
-    views.map((view) => [{ job: view.job, table: view.table }, figure(view)]);
-  return [
-    gauge(
-      'rainstorm_view_stale',
-      '1 if PostgreSQL cannot refresh the view of this table, otherwise 0.',
-      samples(({ problem }) => Number(problem !== null)),
-    ),
-    gauge(
-      'rainstorm_view_lag_seconds',
-      'For how long the table may have differed from its view.',
-      samples(({ lagMs }) => lagMs / 1000),
-    ),
-    gauge(
-      'rainstorm_view_refresh_seconds',
-      'Duration of the last refresh of the table.',
-      samples(({ costMs }) => costMs / 1000),
-    ),
-  ];
-}
-
-/** One sample for each node, because several of its tasks may have the same cause. */
-function unfitSamples({ name: job, unfitNodes = [] }: JobView): Sample[] {
-  const causes = new Map(
-    unfitNodes.map(({ address, cause }) => [address, cause.split('\n', 1)[0]]),
-  );
-  return [...causes].map(([member, cause]) => [{ job, member, cause }, 1]);
 }
 
 function sizeMetrics({ gauges }: NodeFigures): Metric[] {
@@ -357,34 +287,4 @@ function processMetrics({
       unlabelled(memoryBytes),
     ),
   ];
-}
-
-function unlabelled(value: number): Sample[] {
-  return [[{}, value]];
-}
-
-function counter(name: string, help: string, samples: readonly Sample[]): Metric {
-  return { name, type: 'counter', help, samples };
-}
-
-function gauge(name: string, help: string, samples: readonly Sample[]): Metric {
-  return { name, type: 'gauge', help, samples };
-}
-
-function textOf({ name, type, help, samples }: Metric): string {
-  const lines = samples.map(
-    ([labels, value]) =>
-      `${name}${labelsText(labels)} ${value === Number.POSITIVE_INFINITY ? '+Inf' : value}`,
-  );
-  return [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...lines, ''].join('\n');
-}
-
-function labelsText(labels: Labels): string {
-  const texts = Object.entries(labels).map(([name, value]) => `${name}="${escaped(value)}"`);
-  return texts.length === 0 ? '' : `{${texts.join(',')}}`;
-}
-
-/** A label may hold the name of a file. */
-function escaped(value: string): string {
-  return value.replace(/[\\"]/g, '\\$&').replaceAll('\n', '\\n');
 }

@@ -140,7 +140,11 @@ const described: Descriptions = {
   'job-updated': (_, name) => ({ text: `${name} was updated`, isBad: false }),
   'stage-scaled': ([{ text }]) => ({ text: factsLeftOut(text), isBad: false }),
   'task-lost': (events, name) => ({
-    text: `${countOf(events, 'task')} of ${name} ${events.length === 1 ? 'was' : 'were'} rescheduled after a node was lost`,
+    text: `${countOf(events, 'task')} of ${name} ${events.length === 1 ? 'was' : 'were'} lost on ${events[0].vm} and rescheduled`,
+    isBad: false,
+  }),
+  'task-moved': (events, name) => ({
+    text: `${countOf(events, 'task')} of ${name} moved to ${events[0].move?.to} ${events[0].move?.why}`,
     isBad: false,
   }),
   'operator-restarted': (events, name) => ({
@@ -159,13 +163,20 @@ function factsLeftOut(text: string): string {
 }
 
 export function describeEvents(events: readonly JobEvent[], name: string): NightEvent[] {
-  const groups = new Map<string, JobEvent[]>();
+  const groups: JobEvent[][] = [];
+  const latest = new Map<string, JobEvent[]>();
   for (const event of events) {
     if (!Object.hasOwn(described, event.kind)) continue;
-    const key = `${event.kind} ${Math.floor(event.at / MINUTE_MS)}`;
-    groups.set(key, [...(groups.get(key) ?? []), event]);
+    const key = JSON.stringify([event.kind, event.kind === 'task-lost' ? event.vm : event.move]);
+    const group = latest.get(key);
+    if (group !== undefined && event.at - group[0].at < MINUTE_MS) group.push(event);
+    else {
+      const begun = [event];
+      groups.push(begun);
+      latest.set(key, begun);
+    }
   }
-  return [...groups.values()].map((group) => ({
+  return groups.map((group) => ({
     at: group[0].at,
     ...described[group[0].kind](group, name),
   }));

@@ -14,7 +14,8 @@ import { gzip } from 'node:zlib';
 import * as z from 'zod';
 import { type Clock, fault, type Logger, reasonOf } from '../core/index.ts';
 import { pageDocument } from './document.ts';
-import { type Guard, refusalOf } from './guard.ts';
+import { type Guard, hostName, refusalOf } from './guard.ts';
+import { JobLetters } from './job-letters.ts';
 import type { Place } from './places.ts';
 import { type RouteOptions, routes, statusOf, TextAnswer } from './routes.ts';
 import { Viewer } from './viewer.ts';
@@ -54,6 +55,8 @@ export interface PageOptions {
   /** Gives access to the metrics; null: there are none, because any node of a cluster answers. */
   readonly metricsToken: string | null;
   readonly mayStop: boolean;
+  /** What a command needs to reach the same jobs, such as ` --cluster 10.0.0.1:7070`; may be empty. */
+  readonly reach: () => string;
   /** Whether it shows live samples of records. */
   readonly maySample: boolean;
 }
@@ -68,13 +71,14 @@ export interface OpenPage {
 
 /** @throws PAGE_NOT_SERVED, PAGE_CERTIFICATE_UNUSABLE */
 export async function openPage(options: PageOptions): Promise<OpenPage> {
-  const { place, clock, mayStop, token, metricsToken, host, names, certificate } = options;
+  const { place, clock, mayStop, reach, token, metricsToken, host, names, certificate } = options;
   const { html, policy } = await pageDocument();
   const server = makeServer(certificate);
   const port = await listen(server, options);
-  const guard: Guard = { hosts: hostsOf(host, names), token, metricsToken };
-  const viewer = new Viewer({ place, clock, mayStop });
-  const answers = { place, clock, mayStop, maySample: options.maySample, viewer };
+  const proxies = names.map((name) => `https://${name.toLowerCase().replace(/:443$/, '')}`);
+  const guard: Guard = { hosts: hostsOf(host, names), proxies, token, metricsToken };
+  const viewer = new Viewer({ place, clock, mayStop, reach });
+  const answers = { ...options, viewer, scrapedLetters: new JobLetters(clock) };
   server.on('request', (request, response) => {
     new Exchange({ request, response, guard, answers, html, policy })
       .answer()
@@ -143,7 +147,7 @@ function hostsOf(host: string, names: readonly string[]): ReadonlySet<string> {
   const own = isEverywhere(host)
     ? Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address))
     : [host];
-  return new Set(['localhost', ...own.map(inAddress), ...names.map((name) => name.toLowerCase())]);
+  return new Set(['localhost', ...own.map(inAddress), ...names.map(hostName)]);
 }
 
 function isEverywhere(host: string): boolean {

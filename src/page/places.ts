@@ -40,8 +40,8 @@ export interface Place {
   readonly isOneNode: boolean;
   /** @throws what the node answers, and PEER_UNREACHABLE when none does */
   ask<T>(body: (node: Answering) => Promise<T>): Promise<T>;
-  /** True when an answer would be the one that was given last. */
-  isUnchanged(): Promise<boolean>;
+  /** A number that stays the same only while all answers do; null while they may change at any time. */
+  revision(): Promise<number | null>;
   /** Bytes that are free where the only copy is; null where that is not known. */
   diskFree(): Promise<number | null>;
   /** The run that was asked has ended. */
@@ -65,7 +65,7 @@ export function supervisedPlace(supervisor: Pick<NodeSupervisor, 'node'>): Place
 
 /** Where others may change things at any time. */
 const always = {
-  isUnchanged: async () => false,
+  revision: async () => null,
   diskFree: async () => null,
   finish: () => undefined,
 };
@@ -94,7 +94,7 @@ export class ClusterPlace implements Place {
   /** The node that answered until it was lost: the others are tried first. */
   #lost: string | null = null;
   readonly isOneNode = false;
-  readonly isUnchanged = always.isUnchanged;
+  readonly revision = always.revision;
   readonly diskFree = always.diskFree;
   readonly finish = always.finish;
 
@@ -150,7 +150,10 @@ export class DataPlace implements Place {
   #link: Service | null = null;
   /** Ends when the directory was given back (P2). */
   #turn: Promise<unknown> = Promise.resolve();
-  #ownersSeen = -1;
+  /** How many of the directory's owners were this object, which changes nothing. */
+  #ownVisits = 0;
+  /** An owner may change things after its last answer. */
+  #ownersLost = 0;
 
   /** @param mayOpen false: it is asked only while a run has it */
   constructor(dir: string, mayOpen: boolean, clock: Clock) {
@@ -170,9 +173,12 @@ export class DataPlace implements Place {
     this.#mayOpen = true;
   }
 
-  async isUnchanged(): Promise<boolean> {
+  /** It grows whenever another process takes the directory, or leaves it while it is asked. */
+  async revision(): Promise<number | null> {
+    await this.#turn;
+    const owners = (await ownersSoFar(this.#dir)) - this.#ownVisits;
     const isResting = this.#link === null && this.#runHere === null;
-    return isResting && (await ownersSoFar(this.#dir)) === this.#ownersSeen;
+    return isResting && (await isFreeSoon(this.#dir)) ? owners + this.#ownersLost : null;
   }
 
   diskFree(): Promise<number | null> {
@@ -180,6 +186,7 @@ export class DataPlace implements Place {
   }
 
   close(): void {
+    if (this.#link !== null) this.#ownersLost += 1;
     void this.#link?.close();
     this.#link = null;
   }
@@ -210,11 +217,11 @@ export class DataPlace implements Place {
     const answering = { service, cluster: null, name: 'this machine' };
     if (!isLocal(service)) this.#link = service;
     if (this.#link === service || this.#runHere === service) return body(answering);
+    this.#ownVisits += 1;
     try {
       return await body(answering);
     } finally {
       await service.close();
-      this.#ownersSeen = await ownersSoFar(this.#dir);
     }
   }
 

@@ -1,8 +1,10 @@
 /** The HTTP routes of the web UI. The server checks the request's token before it calls one. */
 import * as z from 'zod';
+import type { Service } from '../api/index.ts';
 import { type Clock, fault, isFault } from '../core/index.ts';
 import type { Verdict } from '../verify/index.ts';
 import { readCharts } from './charts.ts';
+import type { JobLetters } from './job-letters.ts';
 import { letterInputs, lettersOf } from './letters.ts';
 import { jobLog, searchText, taskLog } from './logs.ts';
 import { METRICS_TYPE, metricsText } from './metrics.ts';
@@ -15,8 +17,11 @@ import { readViews } from './views.ts';
 export interface RouteOptions {
   readonly place: Place;
   readonly viewer: Viewer;
+  /** Kept from one scrape to the next. */
+  readonly scrapedLetters: JobLetters;
   readonly clock: Clock;
   readonly mayStop: boolean;
+  readonly reach: () => string;
   readonly maySample: boolean;
 }
 
@@ -43,6 +48,8 @@ const number = z.coerce.number().int().nonnegative();
 /** By method and path. Parameters are in the address of a GET, and in the body of a POST. */
 export const routes: Readonly<Record<string, Route>> = {
   'GET /api/view': ({ viewer }) => viewer.view(),
+  'GET /api/job': ({ viewer }, given) => viewer.card(z.object({ job }).parse(given).job),
+  'GET /api/older': ({ viewer }) => viewer.older(),
   'GET /api/night': ({ viewer }) => viewer.night(),
   'GET /api/charts': ({ place, clock }, given) => {
     const { job: id } = z.object({ job }).parse(given);
@@ -69,23 +76,29 @@ export const routes: Readonly<Record<string, Route>> = {
     const { job: id, tuple } = z.object({ job, tuple: z.string().min(1).max(4096) }).parse(given);
     return place.ask(({ service }) => service.trace(id, tuple));
   },
+  'GET /api/record': ({ place }, given) => {
+    const { job: id, tuple } = z.object({ job, tuple: z.string().min(1).max(4096) }).parse(given);
+    return place.ask(async ({ service }) => ({ isRecord: await isRecordId(service, id, tuple) }));
+  },
   'GET /api/inputs': ({ place }, given) => {
     const { job: id } = z.object({ job }).parse(given);
     return place.ask(async ({ service }) => new TextAnswer(await letterInputs(service, id)));
   },
-  'GET /metrics': async ({ place }) => new TextAnswer(await place.ask(metricsText), METRICS_TYPE),
+  'GET /metrics': async ({ place, scrapedLetters }) =>
+    new TextAnswer(await place.ask((node) => metricsText(node, scrapedLetters)), METRICS_TYPE),
   'GET /api/log': ({ place }, given) => {
     const asked = z.object({
       job,
       stage: number.optional(),
       index: number.optional(),
       from: number.optional(),
+      node: z.string().max(1024).optional(),
     });
-    const { job: id, stage, index, from = null } = asked.parse(given);
+    const { job: id, stage, index, from = null, node = null } = asked.parse(given);
     return place.ask(({ service }) =>
       stage === undefined || index === undefined
         ? jobLog(service, id, from)
-        : taskLog(service, id, { stage, index, from }),
+        : taskLog(service, id, { stage, index, from, node }),
     );
   },
   'GET /api/search': ({ place }, given, signal) => {
@@ -96,9 +109,9 @@ export const routes: Readonly<Record<string, Route>> = {
     const { job: id } = z.object({ job }).parse(given);
     return proofOf(await place.ask(({ service }) => service.verify(id)));
   },
-  'POST /api/stop': ({ place, mayStop }, given) => {
+  'POST /api/stop': ({ place, mayStop, reach }, given) => {
     const { job: id, name } = z.object({ job, name: z.string() }).parse(given);
-    if (!mayStop) throw fault('PAGE_ONLY_LOOKS', { job: id.slice(0, 8) });
+    if (!mayStop) throw fault('PAGE_ONLY_LOOKS', { job: id.slice(0, 8) + reach() });
     return place.ask(async ({ service }) => {
       const view = await service.job(id);
       if (view.name !== name) throw fault('PAGE_NAME_WRONG', { name: view.name });
@@ -107,6 +120,20 @@ export const routes: Readonly<Record<string, Route>> = {
     });
   },
 };
+
+/** Whether `tuple` names a source of the job. Only its logs have the files of a pattern. */
+async function isRecordId(service: Service, job: string, tuple: string): Promise<boolean> {
+  const file = tuple.slice(0, tuple.lastIndexOf(':'));
+  const { sources } = await service.spec(job);
+  if (sources.some((source) => source.file === file)) return true;
+  try {
+    await service.trace(job, tuple);
+    return true;
+  } catch (error) {
+    if (isFault(error, 'TUPLE_UNKNOWN')) return false;
+    throw error;
+  }
+}
 
 function proofOf({ proved, summary, checks }: Verdict): Proof {
   return {

@@ -18,13 +18,15 @@ import {
   type StagePart,
   sourcesOfStage,
 } from '../job/index.ts';
-import type { StageView } from '../leader/index.ts';
+import { inputStages, type StageView } from '../leader/index.ts';
 import type { JobFacts } from './facts.ts';
 import type { StepGraph } from './view.ts';
 import { type Linked, shortName, withViews } from './view-boxes.ts';
 
+type GraphFacts = Omit<JobFacts, 'health'>;
+
 /** Null for a job without Python steps. */
-export function stepGraph(facts: JobFacts): StepGraph | null {
+export function stepGraph(facts: GraphFacts): StepGraph | null {
   const { view, spec, costs = [] } = facts;
   if (!spec?.stages.some(({ part }) => part?.details?.length) || view.stages.length === 0)
     return null;
@@ -36,10 +38,10 @@ export function stepGraph(facts: JobFacts): StepGraph | null {
   // A step that spans two parts is drawn in the later one.
   const byId = new Map([...sources, ...steps, ...sinks].map((box) => [box.id, box]));
   const unique = [...byId.values()];
-  const all = withViews(unique, costs);
+  const all = withViews(unique, costs).flatMap((box) => inStages(box, steps, view.stages));
   const hasViews = all.some(({ kind }) => kind === 'output');
-  // A partitioned query is drawn once, but all three of its stages do its work and are listed.
-  const grouped = hasViews ? steps : unique;
+  // The views of a partitioned query are drawn once, but all of its stages do their work and are listed.
+  const grouped = hasViews ? steps : all;
   const groups = view.stages.filter(({ name }) => grouped.some(({ group }) => group === name));
   return {
     boxes: all.map(({ from, inputs, aliases, ...box }) =>
@@ -54,7 +56,29 @@ export function stepGraph(facts: JobFacts): StepGraph | null {
   };
 }
 
-function sourceBoxes(spec: JobSpec, { tasks }: JobFacts): Linked[] {
+/** Until its views are known, a partitioned query has a box in each of its stages. */
+function inStages(box: Linked, steps: readonly Linked[], stages: readonly StageView[]): Linked[] {
+  const own = stages.filter(({ name }) =>
+    steps.some(({ id, group }) => id === box.id && group === name),
+  );
+  if (box.kind !== 'sql' || own.length < 2) return [box];
+  const idIn = (stage: StageView): string =>
+    stage === own.at(-1) ? box.id : `${box.id} ${stage.name}`;
+  const [{ from: queryInputs }] = steps.filter(({ id }) => id === box.id);
+  return own.map((stage) => {
+    const producers = own.filter((each) => inputStages(stages, stage.stage).includes(each.stage));
+    return {
+      ...box,
+      id: idIn(stage),
+      group: stage.name,
+      counts: flowText(recordsIn(stage.counts), recordsOut(stage.counts)),
+      warning: stage === own.at(-1) ? box.warning : '',
+      from: producers.length === 0 ? queryInputs : producers.map(idIn),
+    };
+  });
+}
+
+function sourceBoxes(spec: JobSpec, { tasks }: GraphFacts): Linked[] {
   return spec.sources.map(({ file, isServerView }, i) => {
     const task = tasks.find(({ stage, index }) => stage === 0 && index === i);
     return {
@@ -69,7 +93,7 @@ function sourceBoxes(spec: JobSpec, { tasks }: JobFacts): Linked[] {
   });
 }
 
-function sinkBoxes(spec: JobSpec, { view }: JobFacts): Linked[] {
+function sinkBoxes(spec: JobSpec, { view }: GraphFacts): Linked[] {
   return allSinksOf({ id: view.job, spec }).map(({ sink: { file, isServerView }, stage }) => {
     const isPassThrough = spec.stages[stage - 1].protocol === 'none';
     return {

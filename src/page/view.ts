@@ -23,7 +23,12 @@ export interface PageView {
   readonly isLast: boolean;
   /** Jobs can be stopped from here. */
   readonly mayStop: boolean;
+  /** What a command needs to reach these jobs, such as ` --cluster 10.0.0.1:7070`; may be empty. */
+  readonly reach: string;
 }
+
+/** `GET /api/older` answers with one of these for each ended job that the view leaves out. */
+export type OlderJob = Pick<JobCard, 'job' | 'name' | 'state'>;
 
 /** One of the headline questions, such as "Is it running?". `more` is the detail below the answer. */
 export interface Answer {
@@ -39,6 +44,7 @@ export interface Answer {
 /** The tabs of a job. `letters` shows dead letters, `way` traces a record, and `proof` verifies. */
 export type Tab = 'charts' | 'tasks' | 'views' | 'samples' | 'letters' | 'way' | 'log' | 'proof';
 
+/** Also what `GET /api/job` answers. */
 export interface JobCard {
   readonly job: string;
   readonly name: string;
@@ -59,9 +65,20 @@ export interface JobCard {
   readonly hasViews?: true;
   /** Absent for a job that follows no view of PostgreSQL. */
   readonly followedViews?: readonly FollowedViewRow[];
+  /** Absent for a job without mirrors. */
+  readonly mirrors?: readonly MirrorRow[];
   readonly tasks: readonly TaskRow[];
   /** The sources, stages and sinks that run in one task. */
   readonly serial: readonly SerialRow[];
+}
+
+/** A mirrored table. A string is empty where it does not apply. */
+export interface MirrorRow {
+  readonly name: string;
+  readonly state: string;
+  readonly lag: string;
+  readonly copied: string;
+  readonly reason: string;
 }
 
 export interface SerialRow {
@@ -170,6 +187,8 @@ export interface NodeRow {
 
 /** Dead letters of one stage that ended in the same way. */
 export interface LetterGroup {
+  /** It stays the same while letters are added. */
+  readonly id: string;
   readonly stage: string;
   /** The last line of the trace. */
   readonly cause: string;
@@ -179,6 +198,8 @@ export interface LetterGroup {
   readonly to: number | null;
   readonly newest: {
     readonly id: string;
+    /** `line 18 of in.txt`, as `rainstorm dlq ls` names it */
+    readonly origin: string;
     /** `a result of parse`, where the id leads to no record of a source */
     readonly result: string | null;
     readonly key: string;
@@ -201,6 +222,8 @@ export interface Letters {
 export interface LogPart {
   readonly text: string;
   readonly next: number;
+  /** For a task, the node of its current attempt. Each node has a log of its own. */
+  readonly node?: string;
 }
 
 /** What `GET /api/search` answers. */
@@ -250,7 +273,7 @@ export interface Chart {
 
 export interface ChartMark {
   readonly at: number;
-  readonly kind: 'restart' | 'rescale' | 'update';
+  readonly kind: 'restart' | 'move' | 'rescale' | 'update';
   readonly text: string;
 }
 

@@ -8,13 +8,13 @@ import type { ClusterService, PointsRow, Service } from '../api/index.ts';
 import { type Clock, type Fault, fault, sleep, withTimeout } from '../core/index.ts';
 import { alarmOf, answersOf, jobsProblemOf } from './answers.ts';
 import type { ClusterFacts, Facts, JobsFacts } from './facts.ts';
-import { jobCard } from './job-card.ts';
+import { jobCard, stateText } from './job-card.ts';
 import { JobCosts } from './job-costs.ts';
 import { type JobsNight, nightOf } from './night.ts';
 import { nodeRows } from './node-rows.ts';
 import type { Answering, Place } from './places.ts';
-import { ShownJobs } from './shown-jobs.ts';
-import type { Night, PageView } from './view.ts';
+import { olderJobs, ShownJobs } from './shown-jobs.ts';
+import type { JobCard, Night, OlderJob, PageView } from './view.ts';
 import { ViewPart } from './view-part.ts';
 
 const VIEW_CACHE_MS = 1000;
@@ -36,6 +36,8 @@ export interface ViewerOptions {
   readonly place: Place;
   readonly clock: Clock;
   readonly mayStop: boolean;
+  /** See `PageView`. */
+  readonly reach: () => string;
 }
 
 export class Viewer {
@@ -48,6 +50,8 @@ export class Viewer {
   #cachedView: { readonly at: number; readonly view: Promise<PageView> } | null = null;
   /** What the last view was made of. */
   #facts: Facts | null = null;
+  /** The revision of the place before those facts were gathered. */
+  #revision: number | null = null;
   #night: { readonly at: number; readonly states: string; readonly night: Promise<Night> } | null =
     null;
   readonly #jobs: ShownJobs;
@@ -82,6 +86,22 @@ export class Viewer {
     const view = await this.#recentView();
     if (isLast) this.#finalFetch?.resolve();
     return isLast ? { ...view, isLast } : view;
+  }
+
+  /** The card of any job, by its name or id. @throws JOB_UNKNOWN */
+  card(job: string): Promise<JobCard> {
+    const { place, clock } = this.#options;
+    return place.ask(async ({ service, cluster }) => {
+      const facts = await this.#jobs.factsOf(service, await service.job(job), cluster !== null);
+      return jobCard(facts, clock.wall());
+    });
+  }
+
+  async older(): Promise<OlderJob[]> {
+    const { place, clock } = this.#options;
+    const views = olderJobs(await place.ask(({ service }) => service.jobs()));
+    const at = clock.wall();
+    return views.map((view) => ({ job: view.job, name: view.name, state: stateText(view, at) }));
   }
 
   /** The history. A job that changes its state invalidates the cached one. */
@@ -120,16 +140,18 @@ export class Viewer {
 
   async #makeView(): Promise<PageView> {
     const { place, clock } = this.#options;
-    const isKnown = this.#facts !== null && (await place.isUnchanged());
-    const facts = isKnown ? this.#facts : null;
-    this.#facts = facts ?? (await place.ask((node) => this.#gatherFacts(node)));
-    return viewOf({ ...this.#facts, jobs: this.costs.addedTo(this.#facts.jobs), at: clock.wall() });
+    const revision = await place.revision();
+    const isKnown = revision !== null && revision === this.#revision;
+    const facts = (isKnown && this.#facts) || (await place.ask((node) => this.#gatherFacts(node)));
+    this.#facts = facts;
+    this.#revision = revision;
+    return viewOf({ ...facts, jobs: this.costs.addedTo(facts.jobs), at: clock.wall() });
   }
 
   async #gatherFacts({ service, cluster, name }: Answering): Promise<Facts> {
-    const { place, clock, mayStop } = this.#options;
+    const { place, clock, mayStop, reach } = this.#options;
     const at = clock.wall();
-    const shared = { at, from: name, mayStop, diskFree: await place.diskFree() };
+    const shared = { at, from: name, mayStop, reach: reach(), diskFree: await place.diskFree() };
     if (cluster === null) {
       const reply = await this.#jobs.ask(service, false);
       return { ...shared, ...reply, jobsMissing: null, cluster: null };
@@ -167,7 +189,7 @@ export class Viewer {
 }
 
 export function viewOf(facts: Facts): PageView {
-  const { at, from, more, mayStop, cluster, jobs, jobsMissing } = facts;
+  const { at, from, more, mayStop, reach, cluster, jobs, jobsMissing } = facts;
   const answers = answersOf(facts);
   return {
     at,
@@ -180,5 +202,6 @@ export function viewOf(facts: Facts): PageView {
     nodes: cluster === null ? null : nodeRows(cluster, at),
     isLast: false,
     mayStop,
+    reach,
   };
 }

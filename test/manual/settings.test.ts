@@ -127,7 +127,9 @@ test('the manual names the variables that the engine reads, and none of ours tha
 
 test('the manual lists exactly the metrics that exist', (t) => {
   const metricName = /\b(rainstorm|process)_[a-z_]+/g;
-  const exported = distinctMatches(readSource(projectRoot, 'src/page/metrics.ts').text, metricName);
+  const files = ['src/page/metrics.ts', 'src/page/job-metrics.ts'];
+  const code = files.map((file) => readSource(projectRoot, file).text).join('');
+  const exported = distinctMatches(code, metricName);
   t.true(exported.includes('rainstorm_lag_seconds'));
   t.deepEqual(distinctMatches(readPage('monitoring'), metricName), exported);
 });

@@ -1,7 +1,7 @@
 /** What the page says about made-up jobs and nodes. */
 import test from 'ava';
+import { healthOf, NO_LETTERS } from '../../src/health/index.ts';
 import type { JobView, StageView } from '../../src/leader/index.ts';
-import { backlogOf } from '../../src/page/backlog.ts';
 import type { ClusterFacts, Facts, JobFacts } from '../../src/page/facts.ts';
 import { viewOf } from '../../src/page/viewer.ts';
 
@@ -13,7 +13,9 @@ function stage(
   counts: StageView['counts'],
   more: Partial<StageView> = {},
 ): StageView {
-  return { stage: 0, name, kind: 'transform', tasks: 1, done: 0, rate: 0, counts, ...more };
+  const { speed = 0, wanted, time, tasks = 1 } = more;
+  const trend = { speed, wanted, busyTasks: tasks * (time?.working ?? 0) };
+  return { stage: 0, name, kind: 'transform', tasks, done: 0, rate: 0, counts, trend, ...more };
 }
 
 function works(working: number, heldBack = 0): Pick<StageView, 'time'> {
@@ -25,10 +27,12 @@ function job(stages: readonly StageView[], view: Partial<JobView> = {}, follow =
   const times = { submittedAt: NOW - 20 * MINUTE, startedAt: NOW - 14 * MINUTE, endedAt: null };
   const spec = { sources: [{ file: 'logs/meters.csv', follow }], sink: { file: 'revenue.txt' } };
   const written = stages.slice(1).map((each) => ({ ...each, tasksMax: 0, from: [] }));
+  const followed = follow && { isFollowed: true, lagMs: 0 };
+  const whole = { ...about, ...times, ...followed, fingerprint: '', stages, events: [], ...view };
   return {
-    view: { ...about, ...times, fingerprint: '', stages, events: [], ...view },
+    view: whole,
     tasks: [],
-    retaken: 0,
+    health: healthOf(whole, NO_LETTERS),
     spec: { ...spec, autoscale: false, stages: written },
   };
 }
@@ -54,6 +58,8 @@ const late = [
   stage('match', { in: 9_970_000, out: 9_970_000 }, { tasks: 4, speed: 3000, ...works(0.99) }),
   stage('revenue', { in: 9_970_000, out: 500 }, { speed: 3000, ...works(0.16) }),
 ];
+
+const BEHIND = { lagMs: 6 * MINUTE };
 
 test('a job that keeps up gets four calm answers', (t) => {
   const stages = [
@@ -83,8 +89,8 @@ test("a measured lag is shown, and no records are estimated from a database's lo
   ];
   const stale = job(stages, { lagMs: 17 * MINUTE, freshnessMs: 1000 });
   t.regex(see([stale]).jobs[0].warning, /^17 min behind/);
-  t.is(backlogOf(stale).tuples, 50);
-  t.false(backlogOf(job(stages, { lagMs: 50_000, freshnessMs: MINUTE })).isBehind);
+  t.is(stale.health.backlog?.records, 50);
+  t.is(job(stages, { lagMs: 50_000, freshnessMs: MINUTE }).health.keepingUp.answer, 'yes');
 });
 
 test('the page does not call a job current while its results trail', (t) => {
@@ -114,19 +120,19 @@ test('the page does not call a job current while its results trail', (t) => {
     'All input so far is read; results may wait for the watermark, held back by payments/2',
   );
   t.is(textsOf({}, { copying: 5 })[0], 'Copying a snapshot');
-  t.is(textsOf({ state: 'starting' })[0], 'The lag is not known yet');
+  t.is(textsOf({ lagMs: undefined })[0], 'The lag is not known yet');
   t.is(textsOf({ outages: ['db is unreachable'] })[1], '');
 });
 
 test('a job that falls behind is told with its limit and what it needs', (t) => {
-  const view = see([job(late)]);
+  const view = see([job(late, BEHIND)]);
   t.like(view.answers[1], {
     says: 'No, parking is behind',
     isBad: true,
-    more: '6 min behind, lag increasing',
+    more: '6 min behind, lag increasing; about 1,380,000 records to process',
   });
   const [{ says, warning, flow }] = view.jobs;
-  t.is(warning, '6 min behind, lag increasing.');
+  t.is(warning, '6 min behind, lag increasing; about 1,380,000 records to process.');
   t.is(says, 'match is the bottleneck; it needs 5 tasks to keep up and has 4.');
   t.deepEqual(
     flow.map((part) => ('name' in part ? part.name : part.isFull)),
@@ -134,6 +140,7 @@ test('a job that falls behind is told with its limit and what it needs', (t) => 
   );
   t.like(flow[2], { isLimit: true, working: 99, says: '99% busy', cost: '1.3 ms/record' });
   t.is(view.alarm, 'No, parking is behind');
+  t.like(view.answers[2], { says: 'Not yet', more: 'No dead letters so far', isBad: false });
 });
 
 test('a job that waits for an external system shows the reason', (t) => {
@@ -148,12 +155,15 @@ test('a job that waits for an external system shows the reason', (t) => {
 test('a finite job says when it is done', (t) => {
   const [{ says }] = see([
     job(
-      late.map(({ wanted: _, ...each }) => each),
+      late.map(({ wanted: _, ...each }) => ({
+        ...each,
+        trend: { ...each.trend, wanted: undefined },
+      })),
       {},
       false,
     ),
   ]).jobs;
-  t.is(says, 'About 8 min remaining. match is the bottleneck.');
+  t.is(says, 'About 1,380,000 records to process; about 8 min remaining. match is the bottleneck.');
 });
 
 test('late records count as processed only if the job handles them', (t) => {
@@ -163,7 +173,15 @@ test('late records count as processed only if the job handles them', (t) => {
   ];
   const part = { of: 'count', plan: {}, steps: [], details, inputs: [], outputs: [] };
   const counted = (counts: StageView['counts']): JobFacts =>
-    job([late[0], stage('count', counts, { stage: 1, part })]);
+    job(
+      [
+        stage('source', { in: 9, out: 9 }),
+        stage('count', { in: 9, ...counts }, { stage: 1, part }),
+      ],
+      {
+        late: counts['hourly.late'],
+      },
+    );
   const handled = counted({ 'timed.late': 4 });
   t.is(saysOf([handled])[2], 'Yes | No dead letters; 4 late, passed to late() or on_late');
   const dropped = counted({ 'timed.late': 4, 'hourly.late': 3 });
@@ -179,9 +197,9 @@ test('late records count as processed only if the job handles them', (t) => {
 });
 
 test('dead letters and failed jobs are named', (t) => {
-  const dead = [late[0], stage('clean', { in: 9, dead: 37 })];
+  const dead = [stage('source', { in: 9, out: 9 }), stage('clean', { in: 9, dead: 37 })];
   t.is(saysOf([job(dead)])[2], '! No, 37 failed | parking: stage clean');
-  const mended = see([{ ...job(dead), retaken: 37 }]);
+  const mended = see([{ ...job(dead), health: healthOf(job(dead).view, { total: 37, open: 0 }) }]);
   t.is(mended.answers[2].says, 'Yes');
   t.like(mended.jobs[0].flow[2], { name: 'clean', dead: 0 });
   const failed = job([], {
@@ -275,7 +293,7 @@ test('without a leader the page says who is missing, and what the jobs did last'
     'Job status is unavailable: the cluster has no leader. Restart failed nodes until 2 voters are up.',
   );
   const old = { ...never, jobsMissing: { lastAt: NOW - 3 * MINUTE, reason: '' } };
-  t.is(saysOf([job(late)], old)[1], 'Unknown | 3 min ago: No, parking is behind');
+  t.is(saysOf([job(late, BEHIND)], old)[1], 'Unknown | 3 min ago: No, parking is behind');
   t.regex(see([job(late)], old).jobsProblem, /^Showing job status from 3 min ago: /);
   const thin = { ...leaderless, points: { ...leaderless.points, least: 2 } };
   t.regex(
@@ -291,7 +309,47 @@ test('a suspended job does not keep up, and raises no alarm', (t) => {
 test('more tasks are not advised for a stage that can use only one', (t) => {
   const query = { ...late[1], tasks: 1, oneTaskReason: 'it has several outputs' };
   t.is(
-    see([job(late.with(1, query))]).jobs[0].says,
-    'match is the bottleneck; it can use only one task: it has several outputs.',
+    see([job(late.with(1, query), BEHIND)]).jobs[0].says,
+    'match is the bottleneck; more tasks cannot help, because it has several outputs.',
   );
+});
+
+test('while a task is silent or restarting, nothing is "Yes" and the backlog is shown', (t) => {
+  const withAbsent = (absent: object): string[] => {
+    const absentTasks = { starting: 0, silent: 0, uncounted: 0, ...absent };
+    return saysOf([job(late, { absentTasks })]).slice(0, 3);
+  };
+  t.deepEqual(withAbsent({ silent: 2 }), [
+    'Unknown | parking: 2 tasks are not reporting',
+    'Unknown | 2 tasks are not reporting; about 1,380,000 records to process',
+    'Unknown | No failed record is known, but the counts of parking are incomplete',
+  ]);
+  t.deepEqual(withAbsent({ starting: 1, uncounted: 1 }).slice(0, 2), [
+    'Partly | parking: 1 task is restarting',
+    'Unknown | 1 task is restarting',
+  ]);
+});
+
+test('a job that is being stopped shows its backlog, and a stopped one does not keep up', (t) => {
+  const draining = job(late, { state: 'stopping', lagMs: undefined });
+  t.is(saysOf([draining])[1], 'Unknown | The job is stopping; about 1,380,000 records to process');
+  const stopped = job(late, { state: 'stopped', endedAt: NOW });
+  t.regex(saysOf([stopped])[1], /^No, parking was stopped/);
+});
+
+test('dead letters count without the counts of tasks, and files that cannot be read prove nothing', (t) => {
+  const suspended = job([stage('source', {}), stage('clean', {})], { state: 'suspended' });
+  const health = healthOf(suspended.view, { total: 1, open: 1 });
+  t.regex(saysOf([{ ...suspended, health }])[2], /^! No, 1 failed/);
+  t.is(healthOf(job(late).view, null).processed.answer, 'unknown');
+});
+
+test('a paused table of a mirror needs attention', (t) => {
+  const tables = [
+    { name: 'orders', source: '', sink: '', state: 'following', lagMs: 400 },
+    { name: 'audit', source: '', sink: '', state: 'paused', reason: 'it has no key' },
+  ];
+  const { answers, jobs } = see([job(late, { tables })]);
+  t.like(answers[1], { says: 'No, parking has a paused table', more: 'audit is paused' });
+  t.like(jobs[0].mirrors, [{ name: 'audit', reason: 'it has no key' }, { lag: '0.4 s' }]);
 });

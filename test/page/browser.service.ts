@@ -4,7 +4,7 @@ import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import type { Page } from 'playwright-core';
-import type { JobView } from '../../src/leader/index.ts';
+import type { JobView, TaskView } from '../../src/leader/index.ts';
 import { command } from '../cli/helpers.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { patchedProgram } from '../crash/patched-program.ts';
@@ -14,6 +14,7 @@ import { linkIn, PAGE_NOTICE } from '../helpers/page-link.ts';
 import { rainstormCommand, startProcess } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
+import { openTab, sees } from './open-page.ts';
 
 /** Generous: other work may have the machine. */
 const timeout = 60_000;
@@ -69,10 +70,6 @@ async function openPage(
   return { program, strange };
 }
 
-async function sees(page: Page, text: string | RegExp): Promise<void> {
-  await page.getByText(text).first().waitFor({ timeout });
-}
-
 testUnless(
   whyNoBrowser(),
   'the page of a cluster tells of dead letters and of a dead node, and can be used by everybody',
@@ -81,7 +78,7 @@ testUnless(
     const cluster = await Cluster.make();
     t.teardown(() => cluster.close());
     const cwd = tmpDir(t);
-    const [first, second] = await cluster.grow(3);
+    const [first, second] = await cluster.grow(3, { flags: ['--ui-bind', '127.0.0.1:0'] });
     writeJob(cwd, ', rate: 10', 6000);
     const at = ['--data', first.data];
     await cluster.run(['fs', 'create', 'in.txt', join(cwd, 'in.txt'), ...at]);
@@ -91,6 +88,11 @@ testUnless(
     const browser = await openBrowser(t);
     const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
     const place = { cwd, command: rainstormCommand(), env: {} };
+    await Promise.all([first.says(PAGE_NOTICE), second.says(PAGE_NOTICE)]);
+    const [ofFirst, ofSecond] = [first, second].map((node) => linkIn(node.stderr, place.command));
+    await page.goto(new URL(new URL(ofFirst).hash, ofSecond).href);
+    await sees(page, `, served by ${second.address}`);
+    await page.goto('about:blank');
     const args = ['ui', '--cluster', second.address];
     const { program, strange } = await openPage(t, page, args, place);
     await sees(page, 'Yes, on all 3 nodes');
@@ -109,6 +111,24 @@ testUnless(
     await page.keyboard.press('Enter');
     await sees(page, 'dead letter: its operator exited with 1');
     t.regex(page.url(), /#[\w-]{22}\/\w{32}\/way\/in\.txt%3A7$/, 'the link leads here');
+
+    await openTab(page, 'Tasks');
+    await sees(page, new RegExp(`^rainstorm stop \\w{8} --cluster ${second.address}$`));
+    const nodeOfTask = async (): Promise<string> => {
+      const tasks: TaskView[] = JSON.parse(
+        (await cluster.run(['tasks', 'sensors', '--json', ...at])).stdout,
+      );
+      return String(tasks.at(-1)?.vm);
+    };
+    const drained = await nodeOfTask();
+    await openTab(page, 'Log');
+    await page.getByRole('combobox').selectOption('clean[1]');
+    await sees(page.locator('.log'), ` on ${drained}`);
+    t.is((await cluster.run(['drain', drained, ...at])).code, 0);
+    await sees(page.locator('.log'), ` on ${await nodeOfTask()}`);
+    t.notRegex(await page.getByLabel('Log', { exact: true }).innerText(), /ValueError/);
+    await openTab(page, 'Charts');
+    await sees(page.locator('.marks'), /clean\[1\].* to [\d.:]+ because its node is draining/);
 
     await second.kill();
     await sees(page, 'Yes, on 2 of 3 nodes');

@@ -73,6 +73,10 @@ testUnless(
     t.deepEqual(await outputOf('is_known').locator('pre').allTextContents(), [markup]);
     t.true(await fits());
     t.deepEqual(await accessProblems(page), []);
+
+    await click('eve 1\n');
+    await page.getByRole('button', { name: 'No, 1 failed' }).click();
+    t.regex(await page.locator('.letters li').innerText(), /\blate\b/i);
     t.deepEqual(problems, []);
   },
 );

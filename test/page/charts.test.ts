@@ -64,3 +64,17 @@ test('restarts, rescales and updates are marked once each, and nothing else is',
     ],
   );
 });
+
+test('a restart names the node that was lost, and a move is no restart', (t) => {
+  const move = { to: 'a:1', why: 'to even out the load' };
+  const events = [
+    { ...event(100, 'task-lost', 'count[0]'), vm: 'a:1' },
+    event(101, 'task-restarted', 'count[0]'),
+    { ...event(200, 'task-moved', 'count[0]'), move },
+    event(201, 'task-restarted', 'count[0]'),
+  ];
+  t.deepEqual(
+    chartsOf([], events, 0).marks.map(({ kind, text }) => `${kind}: ${text}`),
+    ['restart: count[0], lost on a:1', 'move: count[0] to a:1 to even out the load'],
+  );
+});

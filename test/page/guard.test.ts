@@ -4,6 +4,7 @@ import { type Asked, refusalOf } from '../../src/page/guard.ts';
 
 const guard = {
   hosts: new Set(['localhost', '127.0.0.1', 'rain.example']),
+  proxies: ['https://rain.example'],
   token: 'secret',
   metricsToken: 'figures',
 };

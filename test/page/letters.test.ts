@@ -1,5 +1,6 @@
 import test from 'ava';
-import { letterInputs, lettersOf, retakenOf } from '../../src/page/letters.ts';
+import { LetterCounter } from '../../src/health/index.ts';
+import { letterInputs, lettersOf } from '../../src/page/letters.ts';
 
 function serviceOf(files: Readonly<Record<string, readonly object[]>>) {
   const bytes = new Map(
@@ -12,7 +13,7 @@ function serviceOf(files: Readonly<Record<string, readonly object[]>>) {
   );
   return {
     job: async () => ({ job: 'a' }),
-    spec: async () => ({ stages: [] }),
+    spec: async () => ({ sources: [], stages: [] }),
     list: async (name: string) => {
       const found = bytes.get(name);
       return found === undefined ? [] : [{ name, length: found.length }];
@@ -54,7 +55,7 @@ test('letters that were taken in again are counted and left out', async (t) => {
   const service = serviceOf({ 'dead-letters': letters, retries });
   const { groups, retaken } = await lettersOf(service, 'sensors');
   t.deepEqual([groups.length, groups[0].newest.id, retaken], [1, 'in.txt:3', 3]);
-  t.is(await retakenOf(service, 'a'), 3);
+  t.deepEqual(await new LetterCounter('a').count(service), { total: 4, open: 1 });
   t.is(await letterInputs(service, 'sensors'), 'v3\n');
 });
 

@@ -37,6 +37,9 @@ const named = [
   'rainstorm_job_failed',
   'rainstorm_job_outages',
   'rainstorm_lag_seconds',
+  'rainstorm_health',
+  'rainstorm_backlog_records',
+  'rainstorm_dead_letters_open',
   'process_start_time_seconds',
   'rainstorm_members',
   'rainstorm_points',
@@ -95,7 +98,7 @@ testUnless(missing, 'a node tells Prometheus what it has done, under its own tok
   t.is(ran.code, 0, ran.stderr);
   const page = await openPage({
     ...{ place: nodePlace(node), clock: systemClock, log: silentLog, host: '127.0.0.1', port: 0 },
-    ...{ isPortFixed: false, names: [], certificate: null, mayStop: false },
+    ...{ isPortFixed: false, names: [], certificate: null, mayStop: false, reach: () => '' },
     ...{ token: 'secret', metricsToken: 'figures' },
   });
   t.teardown(() => page.close());
@@ -122,6 +125,7 @@ testUnless(missing, 'a node tells Prometheus what it has done, under its own tok
   t.is(figureOf('rainstorm_source_unread_bytes', { job: name }), 0);
   t.is(figureOf('rainstorm_dead_letters_total', { job: name, stage: 'same' }), 0);
   t.true(Number(figureOf('rainstorm_kernel_calls_total', { kernel: 'dedup', thread: 'main' })) > 0);
+  t.is(figureOf('rainstorm_health', { job: name, check: 'keeping_up', answer: 'yes' }), 1);
   t.is(figureOf('rainstorm_pool_threads', {}), 0, 'a short job starts no thread');
   t.is(figureOf('rainstorm_members', { status: 'alive' }), 1);
 });
@@ -171,13 +175,13 @@ test('the watermark lag of a stage is that of its slowest task, with the source 
 test('a job counts as failed for a day, unless a later one has its name', async (t) => {
   const job = (name: string, state: string, hoursAgo: number | null, outages: string[] = []) => {
     const endedAt = hoursAgo === null ? null : systemClock.wall() - hoursAgo * 3_600_000;
-    return { name, state, endedAt, outages };
+    return { job: `${name} ${state}`, name, state, endedAt, outages, reason: null, stages: [] };
   };
   const jobs = [
     ...[job('again', 'running', null, ['Kafka is down']), job('again', 'failed', 1)],
     ...[job('broken', 'failed', 1), job('broken', 'finished', 2), job('old', 'failed', 25)],
   ];
-  const service = { figures: async () => IDLE, jobs: async () => jobs };
+  const service = { figures: async () => IDLE, jobs: async () => jobs, list: async () => [] };
   const lines = (await metricsText({ service, cluster: null })).match(/^rainstorm_job.* 1$/gm);
   t.deepEqual(lines, [
     'rainstorm_job_failed{job="broken"} 1',

@@ -42,19 +42,26 @@ test('the minute in which a job fell behind is told once, and so are its first d
 
 test('what happened to many tasks within a minute is one line', (t) => {
   const lost = (at: number) =>
-    ({ at, kind: 'task-lost', text: 'parking/match[0] was lost' }) as const;
+    ({ at, kind: 'task-lost', vm: 'a:1', text: 'parking/match[0] was lost' }) as const;
   const events = [
     { at: 1, kind: 'job-submitted', text: 'job parking (a1) was submitted' },
     { at: 2, kind: 'task-started', text: 'parking/match[0] started' },
-    ...[HOUR, HOUR + 1, HOUR + 2].map(lost),
+    ...[HOUR - 1, HOUR + 1, HOUR + 2].map(lost),
+    {
+      at: HOUR + 3,
+      kind: 'task-moved',
+      text: '',
+      move: { to: 'a:1', why: 'to even out the load' },
+    },
     lost(2 * HOUR),
     { at: 3 * HOUR, kind: 'job-ended', text: 'job parking (a1) failed: no space\nand more' },
   ] as const;
   t.deepEqual(
     describeEvents(events, 'parking').map(({ text, isBad }) => `${isBad ? '! ' : ''}${text}`),
     [
-      '3 tasks of parking were rescheduled after a node was lost',
-      'One task of parking was rescheduled after a node was lost',
+      '3 tasks of parking were lost on a:1 and rescheduled',
+      'One task of parking moved to a:1 to even out the load',
+      'One task of parking was lost on a:1 and rescheduled',
     ],
   );
 });

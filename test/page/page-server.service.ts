@@ -1,6 +1,5 @@
 /** The page over HTTP, in front of a node that is made up. */
 
-import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request as ask80, createServer } from 'node:http';
 import { request as ask443 } from 'node:https';
@@ -13,6 +12,7 @@ import { searchText } from '../../src/page/logs.ts';
 import { command } from '../cli/helpers.ts';
 import { freePorts } from '../connectors/kafka/servers.ts';
 import { Place, same } from '../e2e/helpers/place.ts';
+import { selfSignedPem, whyNoOpenssl } from '../helpers/certificate.ts';
 import { PAGE_NOTICE } from '../helpers/page-link.ts';
 import { until } from '../helpers/poll.ts';
 import { testUnless } from '../helpers/skip.ts';
@@ -32,6 +32,7 @@ const service = {
   job: async () => view,
   tasks: async () => [],
   spec: async () => null,
+  list: async () => [],
   stop: async (job: string, mode: string) => {
     stopped.push(`${job} ${mode}`);
     return { ...view, state: 'stopping' };
@@ -43,7 +44,7 @@ const place = {
     asked += 1;
     return Promise.resolve(body({ service, cluster: null, name: 'here' }));
   },
-  isUnchanged: async () => false,
+  revision: async () => null,
   diskFree: async () => null,
   finish: () => undefined,
   close: () => undefined,
@@ -53,7 +54,14 @@ async function serve(t: ExecutionContext, more: Partial<PageOptions> = {}): Prom
   const page = await openPage({
     ...{ place, clock: systemClock, log: silentLog, host: '127.0.0.1', port: 0, token: 'secret' },
     metricsToken: null,
-    ...{ isPortFixed: false, names: [], certificate: null, mayStop: false, ...more },
+    ...{
+      isPortFixed: false,
+      names: [],
+      certificate: null,
+      mayStop: false,
+      reach: () => '',
+      ...more,
+    },
   });
   t.teardown(() => page.close());
   return page;
@@ -178,32 +186,11 @@ test.serial('behind a proxy the page has its name, and no other one', async (t) 
   t.is(await statusUnder(ask80, port, 'rain.example.org'), 421);
 });
 
-const openssl = spawnSync('openssl', ['version']).status === 0;
-
-testUnless(
-  openssl ? null : 'openssl is not installed',
-  'with a certificate the page is served over HTTPS',
-  async (t) => {
-    const pem = join(tmpDir(t), 'page.pem');
-    const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'];
-    const made = [
-      'req',
-      '-x509',
-      ...key,
-      '-subj',
-      '/CN=localhost',
-      '-keyout',
-      pem,
-      '-out',
-      `${pem}.crt`,
-    ];
-    execFileSync('openssl', made, { stdio: 'ignore' });
-    const certificate = Buffer.concat([readFileSync(`${pem}.crt`), readFileSync(pem)]);
-    const { protocol, port } = new URL((await serve(t, { certificate })).link);
-    t.is(protocol, 'https:');
-    t.is(await statusUnder(ask443, Number(port), 'localhost'), 200);
-  },
-);
+testUnless(whyNoOpenssl(), 'with a certificate the page is served over HTTPS', async (t) => {
+  const { protocol, port } = new URL((await serve(t, { certificate: selfSignedPem(t) })).link);
+  t.is(protocol, 'https:');
+  t.is(await statusUnder(ask443, Number(port), 'localhost'), 200);
+});
 
 test('an address that others reach is refused without a certificate or a proxy', async (t) => {
   const run = (...more: string[]) => command(tmpDir(t), ['run', 'job.yaml', ...more]);

@@ -1,9 +1,9 @@
 /** Whom the page asks. */
 import { join } from 'node:path';
 import test from 'ava';
-import { fault, silentLog } from '../../src/core/index.ts';
-import { ClusterNode } from '../../src/node/index.ts';
-import { ClusterPlace } from '../../src/page/index.ts';
+import { fault, silentLog, systemClock } from '../../src/core/index.ts';
+import { ClusterNode, Node } from '../../src/node/index.ts';
+import { ClusterPlace, DataPlace } from '../../src/page/index.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
 test('a node that does not answer in time gives way to the next one', async (t) => {
@@ -27,4 +27,20 @@ test('a node that does not answer in time gives way to the next one', async (t) 
   });
   t.deepEqual(asked, addresses);
   t.is(answer, addresses[1]);
+});
+
+test('the end of a run changes the revision of its directory, whichever request notices it', async (t) => {
+  const data = join(tmpDir(t), 'data');
+  const run = async (): Promise<void> => (await Node.open({ data })).close();
+  const place = new DataPlace(data, true, systemClock);
+  t.teardown(() => place.close());
+  const look = () => place.ask(({ service }) => service.jobs());
+  await run();
+  const before = await place.revision();
+  await look();
+  t.not(before, null);
+  t.is(await place.revision(), before, 'looking changes nothing');
+  await run();
+  await look();
+  t.not(await place.revision(), before);
 });

@@ -47,7 +47,7 @@ test('the edges between steps are the same however the file is cut into stages',
         return { ...stage, stage: index, done: 0, rate: 0, counts };
       }),
     };
-    const { boxes = [], edges = [] } = stepGraph({ view, spec, tasks: [], retaken: 0 }) ?? {};
+    const { boxes = [], edges = [] } = stepGraph({ view, spec, tasks: [] }) ?? {};
     const nameOf = (id: string): string | undefined => boxes.find((box) => box.id === id)?.name;
     t.deepEqual(edges.map((edge) => edge.map(nameOf).join(' > ')).sort(), [
       'customers.csv > located',
@@ -63,7 +63,7 @@ test('the edges between steps are the same however the file is cut into stages',
       { group, counts: '9 in, 2 out' },
     );
     const suspended = { ...view, stages: view.stages.map((stage) => ({ ...stage, counts: {} })) };
-    const unknown = stepGraph({ view: suspended, spec, tasks: [], retaken: 0 })?.boxes ?? [];
+    const unknown = stepGraph({ view: suspended, spec, tasks: [] })?.boxes ?? [];
     t.deepEqual([...new Set(unknown.map((box) => box.counts))], ['']);
   }
 });

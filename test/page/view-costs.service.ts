@@ -58,7 +58,7 @@ async function costsWith(service: Service, name: string, rows: number): Promise<
 
 async function edgesOf(service: Service, costs: readonly ViewCost[]): Promise<string[]> {
   const [view, spec] = [await service.job('shop'), await service.spec('shop')];
-  const { boxes = [], edges = [] } = stepGraph({ view, spec, tasks: [], retaken: 0, costs }) ?? {};
+  const { boxes = [], edges = [] } = stepGraph({ view, spec, tasks: [], costs }) ?? {};
   const nameOf = (id: string) => boxes.find((box) => box.id === id)?.name;
   return edges.map((edge) => edge.map(nameOf).join(' > ')).sort();
 }

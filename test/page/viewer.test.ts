@@ -37,13 +37,14 @@ test('members are shown while the jobs are unavailable, and late jobs come with 
     },
     tasks: async () => [],
     spec: async () => null,
+    list: async () => [],
   };
   const place = {
     ask: (body: (node: unknown) => unknown) => body({ service, cluster, name: address }),
-    isUnchanged: async () => false,
+    revision: async () => null,
     diskFree: async () => null,
   };
-  const viewer = new Viewer({ place, clock: hastyClock(), mayStop: false });
+  const viewer = new Viewer({ place, clock: hastyClock(), mayStop: false, reach: () => '' });
   const early = await viewer.view();
   t.regex(early.jobsProblem, /^Job status is unavailable: the cluster has no leader/);
   t.like(early.nodes?.[1], { address: '10.0.0.2:7070', part: 'died 1 min ago' });
@@ -73,7 +74,12 @@ test('members are shown while the jobs are unavailable, and late jobs come with 
 test('the spec of a job is read once, and again after an update', async (t) => {
   const view = { job: 'a1', state: 'running', stages: [], events: [] as object[] };
   let revision = 0;
-  const service = { jobs: async () => [view], tasks: async () => [], spec: async () => ++revision };
+  const service = {
+    jobs: async () => [view],
+    tasks: async () => [],
+    spec: async () => ++revision,
+    list: async () => [],
+  };
   const shown = new ShownJobs(hastyClock());
   const specOf = async () => (await shown.ask(service, false)).jobs[0].spec;
   t.deepEqual([await specOf(), await specOf()], [1, 1]);

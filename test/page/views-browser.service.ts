@@ -7,6 +7,7 @@ import { silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
 import { nodePlace } from '../../src/page/index.ts';
 import { linesOf } from '../../src/page/json-lines.ts';
+import { stepGraph } from '../../src/page/step-graph.ts';
 import { readViews } from '../../src/page/views.ts';
 import { command } from '../cli/helpers.ts';
 import { accessProblems, openBrowser, whyNoBrowser } from '../helpers/browser.ts';
@@ -48,6 +49,12 @@ test('`state` finds the rows of a lone SELECT in all of its tasks', async (t) =>
   const sql = "SELECT shop, sum(price) AS total FROM 'in.jsonl' GROUP BY 1";
   const { node, run } = await startShop(t, sql, ['--follow', '--tasks', '2', '--to', 'all.jsonl']);
   t.true((await node.service.tasks('shop')).some(({ index }) => index === 1));
+  const [view, spec] = [await node.service.job('shop'), await node.service.spec('shop')];
+  const { boxes = [], edges = [] } = stepGraph({ view, spec, tasks: [] }) ?? {};
+  const stages = view.stages.slice(1).map(({ name }) => name);
+  const drawn = boxes.flatMap(({ group }) => group ?? []);
+  t.deepEqual(drawn, stages, 'each stage is drawn before the views are known');
+  t.is(edges.length, boxes.length - 1);
   t.is(
     (await run('state', 'shop', 'sql', 'north')).stdout,
     'sql: aggregate by shop, groups\nshop   total\nnorth      2\n',

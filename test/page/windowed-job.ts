@@ -53,7 +53,14 @@ export async function servePlace(
 ): Promise<OpenPage> {
   const page = await openPage({
     ...{ place, clock: systemClock, log: silentLog, host: '127.0.0.1', port: 0 },
-    ...{ isPortFixed: false, names: [], certificate: null, mayStop: false, maySample: true },
+    ...{
+      isPortFixed: false,
+      names: [],
+      certificate: null,
+      mayStop: false,
+      reach: () => '',
+      maySample: true,
+    },
     ...{ token: 'secret', metricsToken: null, ...more },
   });
   t.teardown(() => page.close());

@@ -34,6 +34,8 @@ export interface Tuple {
 
 /** One process of an operator. */
 export interface Program {
+  /** What each input takes, besides the time of its batch. */
+  readonly recordMs?: number;
   /**
    * Null: it dies of this input.
    * @param marks with the last input of an answer, see `InputBatch`
@@ -180,6 +182,8 @@ export class SimOperator implements Operator {
       await this.#pause(pace.batchMax);
       const ticket = this.#queue.shift();
       if (ticket === undefined) break; // killed meanwhile
+      const recordMs = 'recordMs' in this.#program ? this.#program.recordMs : 0;
+      if (recordMs) await this.#options.process.pause(recordMs * ticket.inputs.length);
       await this.#dieUnheard(ticket);
       await this.#answer(ticket);
       if (unit(random) < pace.deaths) await this.#restart();

@@ -2,22 +2,28 @@
 
 import type { Service } from '../../api/index.ts';
 import { humanCount, isFault, sleep, warning, warningLine } from '../../core/index.ts';
+import {
+  describeAbsentTasks,
+  describeProgress,
+  healthOf,
+  type JobHealth,
+  LetterCounter,
+  NO_LETTERS,
+  type StoredLetters,
+} from '../../health/index.ts';
 import { readWarnings } from '../../job/index.ts';
 import {
   describeAbsentColumn,
-  describeStaleViews,
   describeUnfitNodes,
   describeWatermark,
   isResting,
   type JobView,
   resultCount,
-  sumCounts,
 } from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanBytes, humanRate } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
-import { openLetters } from '../missing-records.ts';
 import { renderTables, tablesCondition } from '../table-status.ts';
 import { countOf, momentText, printJson, printListing, type Shown } from './print.ts';
 import { printRows, ROW_FORMAT_OPTION, rowFormatOf } from './print-rows.ts';
@@ -29,13 +35,19 @@ const SIZES_MS = 2000;
 interface StoredFacts {
   /** What the job keeps in HyDFS; null if its files cannot be reached. */
   readonly bytes: number | null;
-  /** The open dead letters that its results lack. */
-  readonly deadLetters: number;
+  readonly letters: StoredLetters | null;
   /** What it has skipped because of `onGap`; absent for nothing. */
   readonly gaps?: readonly string[];
 }
 
-type ListedJob = JobView & StoredFacts;
+const UNREACHABLE: StoredFacts = { bytes: null, letters: null };
+const NOTHING_STORED: StoredFacts = { bytes: 0, letters: NO_LETTERS };
+
+interface ListedJob extends JobView, Omit<StoredFacts, 'letters'> {
+  /** The open dead letters that its results lack. */
+  readonly deadLetters: number;
+  readonly health: JobHealth;
+}
 
 const jobColumns: readonly Shown<ListedJob>[] = [
   { title: 'JOB', cell: ({ job }) => job.slice(0, 8) },
@@ -68,15 +80,23 @@ const EXPORTED_COLUMNS = [
   'reason',
 ] as const;
 
-function conditionOf(job: JobView): string | null {
+function conditionOf(job: ListedJob): string | null {
+  const { health } = job;
+  const { reason } = health.keepingUp;
+  if (reason === 'outage' || reason === 'stale-view') return describeProgress(job, health);
   return (
-    job.outages?.[0] ??
-    staleViewsOf(job) ??
     describeUnfitNodes(job).at(0) ??
     buildOf(job) ??
     tablesCondition(job) ??
+    delayOf(job) ??
     eventTimeOf(job)
   );
+}
+
+function delayOf(job: ListedJob): string | null {
+  const { health } = job;
+  if (health.keepingUp.reason !== 'behind') return describeAbsentTasks(job, health);
+  return [describeProgress(job, health), eventTimeOf(job)].filter(Boolean).join('; ');
 }
 
 function withMissingRecords(
@@ -146,26 +166,23 @@ async function listed(service: Service, io: Io): Promise<readonly ListedJob[]> {
   const views = await service.jobs();
   const known = await Promise.race([stored, sleep(clock, SIZES_MS, late.signal).then(() => null)]);
   late.abort();
-  if (known === null) return views.map((view) => ({ ...view, ...countedFacts(view) }));
-  return views.map((view) => ({ ...view, bytes: 0, deadLetters: 0, ...known.get(view.job) }));
+  return views.map((view) => {
+    const facts = known === null ? UNREACHABLE : (known.get(view.job) ?? NOTHING_STORED);
+    const { letters, ...shown } = facts;
+    const health = healthOf(view, letters);
+    return { ...view, ...shown, deadLetters: health.deadLetters, health };
+  });
 }
 
 async function storedFacts(service: Service): Promise<Map<string, StoredFacts>> {
   const facts = new Map<string, StoredFacts>();
   for (const { job, bytes, hasLetters, hasWarnings } of await service.sizes()) {
-    const letters = hasLetters ? await openLetters(service, job) : { own: 0, earlier: 0 };
+    const letters = hasLetters ? await new LetterCounter(job).count(service) : NO_LETTERS;
     const warnings = hasWarnings ? await readWarnings(service, job) : [];
     const gaps = warnings.filter(({ isGap }) => isGap).map(({ message }) => message);
-    const deadLetters = letters.own + letters.earlier;
-    facts.set(job, { bytes, deadLetters, ...(gaps.length > 0 && { gaps }) });
+    facts.set(job, { bytes, letters, ...(gaps.length > 0 && { gaps }) });
   }
   return facts;
-}
-
-/** What the leader knows without the job's files. */
-function countedFacts({ stages, retried = 0 }: JobView): StoredFacts {
-  const { dead = 0 } = sumCounts(stages.map(({ counts }) => counts));
-  return { bytes: null, deadLetters: Math.max(0, dead - retried) };
 }
 
 /** Comes before the jobs, which a cluster with failed disks may be unable to list. */
@@ -201,9 +218,4 @@ export const statusCommand: Command = {
 function resultsOf({ stages }: JobView): string | null {
   const count = resultCount(stages);
   return count === undefined ? null : humanCount(count);
-}
-
-function staleViewsOf(job: JobView): string | undefined {
-  const stale = describeStaleViews(job);
-  return stale.length === 0 ? undefined : stale.join('; ');
 }

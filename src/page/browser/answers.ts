@@ -4,11 +4,18 @@ import type { Show } from './link.ts';
 
 interface AnswersProps {
   readonly answers: readonly Answer[];
+  /** The server has stopped answering since. */
+  readonly isOld: boolean;
   readonly show: Show;
 }
 
+function asUnknown(answer: Answer): Answer {
+  return { ...answer, says: 'Unknown', isBad: false, more: `Last known: ${answer.says}` };
+}
+
 /** What is said is read aloud when its words change, and nothing else is. */
-export function Answers({ answers, show }: AnswersProps): ComponentChild {
+export function Answers({ answers: latest, isOld, show }: AnswersProps): ComponentChild {
+  const answers = isOld ? latest.map(asUnknown) : latest;
   return h(
     'section',
     { class: 'answers', 'aria-label': 'Health' },

@@ -1,4 +1,4 @@
-/** Asks the server that the page came from. */
+/** Asks the server that the page came from. Paths are relative, because a proxy may serve it under a prefix. */
 
 export class Refused extends Error {
   readonly status: number;
@@ -18,8 +18,8 @@ export class Api {
     this.#token = token;
   }
 
-  async get<T>(path: string, given: Given = {}): Promise<T> {
-    return (await this.#ask(withQuery(path, given))).json();
+  async get<T>(path: string, given: Given = {}, signal: AbortSignal | null = null): Promise<T> {
+    return (await this.#ask(withQuery(path, given), { signal })).json();
   }
 
   async text(path: string, given: Given): Promise<string> {
@@ -36,6 +36,9 @@ export class Api {
     const headers = { ...init.headers, Authorization: `Bearer ${this.#token}` };
     const answer = await fetch(path, { ...init, headers });
     if (answer.ok) return answer;
+    // A proxy answers with a page of its own while the server is down.
+    const isOurs = answer.headers.get('Content-Type') === 'application/json';
+    if (!isOurs) throw new Error(`No response (HTTP ${answer.status})`);
     const { problem } = await answer.json();
     throw new Refused(answer.status, problem);
   }

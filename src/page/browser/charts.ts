@@ -12,7 +12,7 @@ const LISTED_MARKS = 8;
 /** Throughput, lag and state size over the last hour, with restarts, rescales and updates marked. */
 export function ChartsTab({ api, card }: TabProps): ComponentChild {
   const { value, problem } = useRepeated(
-    () => api.get<JobCharts>('/api/charts', { job: card.job }),
+    () => api.get<JobCharts>('api/charts', { job: card.job }),
     REFRESH_MS,
   );
   if (value === null) return h('p', { class: 'none soft' }, problem || 'Loading charts…');
@@ -88,11 +88,15 @@ function Figure({ chart, times, marks }: FigureProps): ComponentChild {
 
 function Marks({ marks }: { readonly marks: readonly ChartMark[] }): ComponentChild {
   if (marks.length === 0)
-    return h('p', { class: 'none soft' }, 'No restarts, rescales or updates in the last hour.');
+    return h(
+      'p',
+      { class: 'none soft' },
+      'No restarts, moves, rescales or updates in the last hour.',
+    );
   const earlier = marks.length - LISTED_MARKS;
   return h(
     'ol',
-    { class: 'marks', 'aria-label': 'Restarts, rescales and updates' },
+    { class: 'marks', 'aria-label': 'Restarts, moves, rescales and updates' },
     marks
       .slice(-LISTED_MARKS)
       .reverse()

@@ -2,17 +2,20 @@ import { type ComponentChild, Fragment, h } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { FoundLog, PageView } from '../view.ts';
 import type { Api } from './api.ts';
+import { ThemeButton } from './theme.ts';
 
 interface HeaderProps {
   readonly api: Api;
   readonly view: PageView;
   readonly problem: string;
+  /** The job whose records a search can find; null if there is none. */
+  readonly job: string | null;
   /** Opens the trace of a record. */
   readonly follow: (tuple: string) => void;
 }
 
 /** The search field, and the time of the latest data. */
-export function Header({ api, view, problem, follow }: HeaderProps): ComponentChild {
+export function Header({ api, view, problem, job, follow }: HeaderProps): ComponentChild {
   const [found, setFound] = useState<FoundLog | string | null>(null);
   return h(
     Fragment,
@@ -21,13 +24,13 @@ export function Header({ api, view, problem, follow }: HeaderProps): ComponentCh
       'header',
       {},
       h('h1', {}, 'RainStorm'),
-      h(Search, { api, setFound, follow }),
+      h(Search, { api, job, setFound, follow }),
       h(
         'span',
         { class: problem === '' ? 'fresh soft' : 'fresh warn', role: 'status' },
         ...freshness(view, problem),
       ),
-      h(Theme, {}),
+      h(ThemeButton, {}),
     ),
     found === null ? null : h(Found, { found, close: () => setFound(null) }),
   );
@@ -43,12 +46,18 @@ function freshness({ at, from, isLast }: PageView, problem: string): ComponentCh
 /** A record id: a source, a record number, and optional indexes of derived records. */
 const TUPLE = /^\S.*:\d+(?:-\d+)*$/;
 
-interface SearchProps extends Pick<HeaderProps, 'follow'> {
+/** An address with a port looks like an id too, so the job must have a source of that name. */
+async function isRecord(api: Api, job: string, tuple: string): Promise<boolean> {
+  if (!TUPLE.test(tuple)) return false;
+  return (await api.get<{ isRecord: boolean }>('api/record', { job, tuple })).isRecord;
+}
+
+interface SearchProps extends Pick<HeaderProps, 'job' | 'follow'> {
   readonly api: Api;
   readonly setFound: (found: FoundLog | string | null) => void;
 }
 
-function Search({ api, setFound, follow }: SearchProps): ComponentChild {
+function Search({ api, job, setFound, follow }: SearchProps): ComponentChild {
   const field = useRef<HTMLInputElement>(null);
   useEffect(() => {
     const find = (event: KeyboardEvent): void => {
@@ -65,10 +74,15 @@ function Search({ api, setFound, follow }: SearchProps): ComponentChild {
     const text = field.current?.value ?? '';
     setFound(null);
     if (text === '') return;
-    if (TUPLE.test(text)) return follow(text);
     setFound('Searching the logs…');
-    const found = api.get<FoundLog>('/api/search', { text });
-    setFound(await found.catch((error: Error) => error.message));
+    try {
+      if (job !== null && (await isRecord(api, job, text))) {
+        setFound(null);
+        follow(text);
+      } else setFound(await api.get<FoundLog>('api/search', { text }));
+    } catch (error) {
+      setFound((error as Error).message);
+    }
   };
   return h(
     'form',
@@ -103,17 +117,4 @@ function Found({ found, close }: { found: FoundLog | string; close: () => void }
       ),
     ),
   );
-}
-
-type Scheme = 'dark' | 'light';
-
-function Theme(): ComponentChild {
-  const isDark = matchMedia('(prefers-color-scheme: dark)').matches;
-  const [scheme, setScheme] = useState<Scheme>(isDark ? 'dark' : 'light');
-  const other: Scheme = scheme === 'dark' ? 'light' : 'dark';
-  const change = (): void => {
-    document.documentElement.dataset.theme = other;
-    setScheme(other);
-  };
-  return h('button', { class: 'theme', onClick: change }, other === 'dark' ? 'Dark' : 'Light');
 }

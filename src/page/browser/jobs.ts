@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks';
 import type { FlowPart, JobCard, StepGraph } from '../view.ts';
 import { FollowedViews } from './followed-views.ts';
 import type { Show } from './link.ts';
+import { Mirrors } from './mirrors.ts';
 import { type Stage, Steps } from './steps.ts';
 import { ViewGraph } from './view-graph.ts';
 
@@ -47,6 +48,7 @@ export function JobSection({ card, show }: JobProps): ComponentChild {
       ? rows.map((row, number) => h(Row, { key: number, row, card, show }))
       : drawingOf(steps, stages),
     card.followedViews && h(FollowedViews, { views: card.followedViews }),
+    card.mirrors && h(Mirrors, { tables: card.mirrors }),
   );
 }
 

@@ -1,23 +1,33 @@
 import { type ComponentChild, h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { LetterGroup, Letters } from '../view.ts';
-import type { TabProps } from './tab-props.ts';
+import type { CommandProps } from './tab-props.ts';
 
-interface LettersProps extends TabProps {
+interface LettersProps extends CommandProps {
   /** Opens the trace of a record. */
   readonly follow: (tuple: string) => void;
 }
 
 /** Failed records, with the error output of their operators. */
-export function LettersTab({ api, card, follow }: LettersProps): ComponentChild {
+export function LettersTab({ api, card, reach, follow }: LettersProps): ComponentChild {
   const [letters, setLetters] = useState<Letters | string>('Loading the dead-letter queue…');
-  const [chosen, setChosen] = useState(0);
+  // A copy, so that letters which arrive meanwhile do not replace the one that is being read.
+  const [chosen, setChosen] = useState<LetterGroup | null>(null);
   useEffect(() => {
-    const read = api.get<Letters>('/api/letters', { job: card.job });
+    const read = api.get<Letters>('api/letters', { job: card.job });
     void read.catch((error: Error) => error.message).then(setLetters);
   }, [api, card.job, card.dead]);
+  useEffect(() => {
+    if (typeof letters === 'string' || letters.groups.some(({ id }) => id === chosen?.id)) return;
+    setChosen(letters.groups.at(0) ?? null);
+  }, [letters]);
   if (typeof letters === 'string') return h('p', { class: 'none soft' }, letters);
   const { groups, retaken, isPart } = letters;
+  if (groups.length === 0 && card.dead > 0 && retaken === 0) {
+    const command = `rainstorm dlq ls ${card.job.slice(0, 8)} --earlier${reach}`;
+    const says = 'This run has stored no failed record yet. To list those of earlier runs, run ';
+    return h('p', { class: 'none soft' }, says, h('code', {}, command));
+  }
   if (groups.length === 0) {
     const says =
       retaken === 0
@@ -25,9 +35,9 @@ export function LettersTab({ api, card, follow }: LettersProps): ComponentChild 
         : `The dead-letter queue is empty: ${retaken.toLocaleString('en')} failed ${retaken === 1 ? 'record was' : 'records were'} retried or dismissed.`;
     return h('p', { class: 'none soft' }, says);
   }
-  const group = groups[Math.min(chosen, groups.length - 1)];
+  const group = chosen ?? groups[0];
   const save = async (): Promise<void> => {
-    download(`${card.name}-dead-inputs.txt`, await api.text('/api/inputs', { job: card.job }));
+    download(`${card.name}-dead-inputs.txt`, await api.text('api/inputs', { job: card.job }));
   };
   const count =
     card.dead === 1 ? '1 failed record' : `${card.dead.toLocaleString('en')} failed records`;
@@ -40,12 +50,12 @@ export function LettersTab({ api, card, follow }: LettersProps): ComponentChild 
       h(
         'ul',
         {},
-        groups.map((each, i) => {
-          const choose = (): void => setChosen(i);
+        groups.map((each) => {
+          const choose = (): void => setChosen(each);
           return h(
             'li',
-            { key: `${each.stage} ${each.cause}` },
-            h(GroupButton, { group: each, isChosen: each === group, choose }),
+            { key: each.id },
+            h(GroupButton, { group: each, isChosen: each.id === group.id, choose }),
           );
         }),
       ),
@@ -54,7 +64,7 @@ export function LettersTab({ api, card, follow }: LettersProps): ComponentChild 
         'p',
         { class: 'soft' },
         'After fixing the script, run ',
-        h('code', {}, `rainstorm dlq retry ${card.job.slice(0, 8)}`),
+        h('code', {}, `rainstorm dlq retry ${card.job.slice(0, 8)}${reach}`),
         ' to reprocess them.',
       ),
       isPart ? h('p', { class: 'soft' }, 'Only the most recent failures are shown.') : null,
@@ -89,7 +99,7 @@ function Letter({
   follow,
 }: Pick<LettersProps, 'follow'> & { readonly group: LetterGroup }): ComponentChild {
   const { stage, newest } = group;
-  const { id, result, key, value, reason, trace } = newest;
+  const { id, origin, result, key, value, reason, trace } = newest;
   const isRejected = stage === 'source' || stage === 'sink';
   return h(
     'div',
@@ -97,8 +107,10 @@ function Letter({
     h(
       'div',
       { class: 'soft' },
-      group.count === 1 ? 'Failed record: ' : 'Latest failed record: ',
-      isRejected ? id : (result ?? h('button', { class: 'act', onClick: () => follow(id) }, id)),
+      `Failed record: ${origin}`,
+      isRejected || result !== null
+        ? null
+        : h('button', { class: 'act trace', onClick: () => follow(id) }, `Trace ${id}`),
     ),
     h('pre', { tabIndex: 0 }, value),
     key === id ? null : h('div', { class: 'soft' }, 'Key ', h('code', {}, key)),

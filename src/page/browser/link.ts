@@ -7,6 +7,8 @@ export interface Link {
   readonly tab: Tab;
   /** Whose way is shown; empty for none. */
   readonly tuple: string;
+  /** What is wrong with the link; empty if nothing is. */
+  readonly problem: string;
 }
 
 /** Opens a tab of a job. */
@@ -25,18 +27,29 @@ const tabs: readonly Tab[] = [
 
 /** `TOKEN/JOB/TAB/TUPLE` */
 export function readLink(fragment: string): Link {
-  const [token = '', job = '', tab = '', tuple = ''] = fragment.replace(/^#/, '').split('/');
-  const known = tabs.find((each) => each === tab);
-  return {
-    token,
-    job: job === '' ? null : decodeURIComponent(job),
-    tab: known ?? 'charts',
-    tuple: decodeURIComponent(tuple),
-  };
+  const [token, ...encoded] = fragment.replace(/^#/, '').split('/');
+  const start = { token, job: null, tab: 'charts', tuple: '', problem: '' } as const;
+  const parts = decoded(encoded);
+  if (parts === null) return { ...start, problem: 'This link is damaged, or was cut off.' };
+  const [job = '', tab = '', tuple = ''] = parts;
+  if (job === '') return start;
+  const known = tabs.find((each) => each === (tab || start.tab));
+  if (known === undefined) return { ...start, job, problem: `There is no tab named ${tab}.` };
+  return { ...start, job, tab: known, tuple };
 }
 
-export function writeLink({ token, job, tab, tuple }: Link): string {
+/** Null if a part has an invalid escape. */
+function decoded(parts: readonly string[]): string[] | null {
+  try {
+    return parts.map(decodeURIComponent);
+  } catch (error) {
+    if (error instanceof URIError) return null;
+    throw error;
+  }
+}
+
+export function writeLink({ token, job, tab, tuple }: Omit<Link, 'problem'>): string {
   if (job === null) return `#${token}`;
-  const parts = [token, encodeURIComponent(job), tab, ...(tuple === '' ? [] : [tuple])];
-  return `#${parts.map((part, i) => (i === 3 ? encodeURIComponent(part) : part)).join('/')}`;
+  const parts = [job, tab, ...(tuple === '' ? [] : [tuple])];
+  return `#${token}/${parts.map(encodeURIComponent).join('/')}`;
 }

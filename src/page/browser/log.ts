@@ -11,21 +11,24 @@ const SHOWN_CHARS_MAX = 512 * 1024;
 export function LogTab({ api, card }: TabProps): ComponentChild {
   const [chosen, setChosen] = useState('');
   const [text, setText] = useState('');
+  const [node, setNode] = useState('');
   const box = useRef<HTMLPreElement>(null);
   useEffect(() => {
     let isOver = false;
     let timer = 0;
-    let next: number | null = null;
+    let last: LogPart | null = null;
     setText('');
     const read = async (): Promise<void> => {
       const [stage, index] = chosen.split('-');
       const task = chosen === '' ? {} : { stage, index };
       try {
-        const from = next === null ? {} : { from: next };
-        const part = await api.get<LogPart>('/api/log', { job: card.job, ...task, ...from });
-        next = part.next;
-        if (!isOver && part.text !== '')
-          setText((known) => (known + part.text).slice(-SHOWN_CHARS_MAX));
+        const from = last === null ? {} : { from: last.next, node: last.node ?? '' };
+        const part: LogPart = await api.get('api/log', { job: card.job, ...task, ...from });
+        const hasMoved = part.node !== last?.node;
+        last = part;
+        if (isOver) return;
+        setNode(part.node ?? '');
+        setText((known) => ((hasMoved ? '' : known) + part.text).slice(-SHOWN_CHARS_MAX));
       } catch (error) {
         if (!isOver) setText((known) => known || `${(error as Error).message}\n`);
       }
@@ -60,6 +63,7 @@ export function LogTab({ api, card }: TabProps): ComponentChild {
         ),
       ),
     ),
+    node === '' ? null : h('span', { class: 'soft' }, ` on ${node}`),
     h('pre', { ref: box, tabIndex: 0, 'aria-label': 'Log' }, text || 'The log is empty.'),
   );
 }

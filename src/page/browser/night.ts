@@ -20,7 +20,7 @@ export function NightPart({ api, jobs: cards }: NightProps): ComponentChild {
     .map(({ job, state, isLive }) => `${job} ${isLive || state.split(' ', 1)}`)
     .join();
   // The header reports a server that does not respond.
-  const { value: night } = useRepeated(() => api.get<Night>('/api/night'), ASK_MS, states);
+  const { value: night } = useRepeated(() => api.get<Night>('api/night'), ASK_MS, states);
   if (night === null) return null;
   const { events, isPart } = night;
   const jobs = night.jobs.filter(({ rates }) => rates.some((rate) => rate !== null));

@@ -1,22 +1,25 @@
 import { type ComponentChild, Fragment, h } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Proof, Tab } from '../view.ts';
 import { ChartsTab } from './charts.ts';
 import { LettersTab } from './letters.ts';
-import type { Show } from './link.ts';
+import type { Link, Show } from './link.ts';
 import { LogTab } from './log.ts';
 import { SamplesTab } from './samples.ts';
-import type { TabProps } from './tab-props.ts';
+import { HowToStop, Stop } from './stop.ts';
+import type { CommandProps, TabProps } from './tab-props.ts';
 import { Table } from './table.ts';
 import { ViewsTab } from './views.ts';
 import { WayTab } from './way.ts';
 
-interface PanelProps extends TabProps {
-  readonly tab: Tab;
-  readonly tuple: string;
+interface PanelProps extends CommandProps {
+  readonly link: Link;
   readonly show: Show;
   readonly mayStop: boolean;
 }
+
+/** The pixels of a chosen panel that must be on the screen. */
+const PANEL_HEIGHT_MIN = 160;
 
 const tabs: Readonly<Record<Tab, string>> = {
   charts: 'Charts',
@@ -30,18 +33,26 @@ const tabs: Readonly<Record<Tab, string>> = {
 };
 
 /** One job in detail. */
-export function Panel({ api, card, tab, tuple, show, mayStop }: PanelProps): ComponentChild {
+export function Panel({ api, card, reach, link, show, mayStop }: PanelProps): ComponentChild {
+  const { tab, tuple } = link;
+  const heading = useRef<HTMLDivElement>(null);
+  // The panel is below all jobs, so a choice would otherwise change nothing on the screen.
+  useEffect(() => {
+    const top = heading.current?.getBoundingClientRect().top ?? 0;
+    const isInSight = top >= 0 && top < innerHeight - PANEL_HEIGHT_MIN;
+    if (link.job !== null && !isInSight) heading.current?.scrollIntoView();
+  }, [link]);
   const names = (Object.entries(tabs) as [Tab, string][]).filter(
     ([id]) => id !== 'views' || card.hasViews,
   );
-  const props = { key: card.job, api, card };
+  const props = { key: card.job, api, card, reach };
   const follow = (id: string): void => show(card.job, 'way', id);
   return h(
     'section',
     { id: 'panel', class: 'panel', tabIndex: -1, 'aria-label': `Details of ${card.name}` },
     h(
       'div',
-      { class: 'tabs' },
+      { class: 'tabs', ref: heading },
       h('h2', {}, card.name),
       names.map(([id, name]) => {
         const open = (): void => show(card.job, id);
@@ -59,11 +70,8 @@ export function Panel({ api, card, tab, tuple, show, mayStop }: PanelProps): Com
   );
 }
 
-function TasksTab({
-  api,
-  card,
-  mayStop,
-}: TabProps & { readonly mayStop: boolean }): ComponentChild {
+function TasksTab(props: CommandProps & { readonly mayStop: boolean }): ComponentChild {
+  const { card, mayStop } = props;
   const columns = [
     { title: 'Task' },
     { title: 'Node' },
@@ -83,8 +91,8 @@ function TasksTab({
     Fragment,
     {},
     h(Table, { columns, rows, name: 'Tasks' }),
-    card.serial.length > 0 ? h(SerialWork, { api, card }) : null,
-    card.isLive ? h(mayStop ? Stop : HowToStop, { api, card }) : null,
+    card.serial.length > 0 ? h(SerialWork, props) : null,
+    card.isLive ? h(mayStop ? Stop : HowToStop, props) : null,
   );
 }
 
@@ -94,47 +102,11 @@ function SerialWork({ card }: TabProps): ComponentChild {
   return h('div', { class: 'serial' }, h(Table, { columns, rows, name: 'Work in one task' }));
 }
 
-function HowToStop({ card }: TabProps): ComponentChild {
-  const command = `rainstorm stop ${card.job.slice(0, 8)}`;
-  return h('p', { class: 'none soft' }, 'To stop this job, run ', h('code', {}, command));
-}
-
-/** The name is typed, so that the right job ends. */
-function Stop({ api, card }: TabProps): ComponentChild {
-  const [name, setName] = useState('');
-  const [says, setSays] = useState('');
-  const stop = async (event: Event): Promise<void> => {
-    event.preventDefault();
-    const stopped = api.post<{ state: string }>('/api/stop', { job: card.job, name });
-    setSays(
-      await stopped.then(
-        ({ state }) => `The job is ${state}.`,
-        (error: Error) => error.message,
-      ),
-    );
-  };
-  return h(
-    'form',
-    { class: 'stop', onSubmit: stop },
-    h(
-      'label',
-      {},
-      'To stop this job, type its name: ',
-      h('input', {
-        value: name,
-        onInput: (event: Event) => setName((event.target as HTMLInputElement).value),
-      }),
-    ),
-    h('button', { class: 'act', disabled: name !== card.name }, 'Stop job'),
-    h('span', { role: 'status' }, says),
-  );
-}
-
 function ProofTab({ api, card }: TabProps): ComponentChild {
   const [proof, setProof] = useState<Proof | string | null>(null);
   const prove = async (): Promise<void> => {
     setProof('Verifying the job’s logs…');
-    const proved = api.post<Proof>('/api/verify', { job: card.job });
+    const proved = api.post<Proof>('api/verify', { job: card.job });
     setProof(await proved.catch((error: Error) => error.message));
   };
   const isProof = proof !== null && typeof proof !== 'string';

@@ -1,7 +1,8 @@
 /**
  * Asks for the view every two seconds, while the browser tab is visible.
  *
- * After five seconds without a response, the view is marked as stale.
+ * After five seconds without a response, the view is marked as stale. Polling continues after a run
+ * has ended, because resuming it serves the same link again.
  */
 
 import type { PageView } from '../view.ts';
@@ -9,6 +10,8 @@ import { type Api, Refused } from './api.ts';
 
 const POLL_MS = 2000;
 const OLD_MS = 5000;
+/** A request that hangs would otherwise prevent all later ones. */
+const REQUEST_MS_MAX = 15_000;
 
 export interface Seen {
   readonly view: PageView | null;
@@ -23,34 +26,37 @@ export const nothingSeen: Seen = { view: null, problem: '', isRefused: false };
 /** Calls `show` with what is seen until the returned function is called. */
 export function poll(api: Api, show: (change: (seen: Seen) => Seen) => void): () => void {
   let isOver = false;
+  let isPending = false;
   let timer = 0;
-  let old = 0;
+  const fail = (problem: string, isRefused = false): void => {
+    if (!isOver) show((seen) => (isFinal(seen.view) ? seen : { ...seen, problem, isRefused }));
+  };
   const ask = async (): Promise<void> => {
     clearTimeout(timer);
-    if (isOver || document.hidden) return;
-    old ||= window.setTimeout(() => {
-      show((seen) => ({ ...seen, problem: seen.problem || 'No response' }));
-    }, OLD_MS);
+    if (isOver || isPending || document.hidden) return;
+    isPending = true;
+    const old = window.setTimeout(() => fail('No response'), OLD_MS);
     try {
-      const view = await api.get<PageView>('/api/view');
-      clearTimeout(old);
-      old = 0;
+      const view = await api.get<PageView>('api/view', {}, AbortSignal.timeout(REQUEST_MS_MAX));
       if (!isOver) show(() => ({ ...nothingSeen, view }));
-      if (view.isLast) isOver = true;
     } catch (error) {
-      const isRefused = error instanceof Refused && error.status === 401;
-      const problem = error instanceof Refused ? error.message : 'No response';
-      if (!isOver) show((seen) => ({ ...seen, problem, isRefused }));
-      if (isRefused) isOver = true;
+      if (error instanceof Refused) fail(error.message, error.status === 401);
+      else fail('No response');
     }
-    if (!isOver) timer = window.setTimeout(ask, POLL_MS);
+    clearTimeout(old);
+    isPending = false;
+    timer = window.setTimeout(ask, POLL_MS);
   };
   document.addEventListener('visibilitychange', ask);
   void ask();
   return () => {
     isOver = true;
     clearTimeout(timer);
-    clearTimeout(old);
     document.removeEventListener('visibilitychange', ask);
   };
+}
+
+/** Whether the view stays true without a server: its run has ended, and left no job running. */
+function isFinal(view: PageView | null): boolean {
+  return view?.isLast === true && !view.jobs.some(({ isLive }) => isLive);
 }

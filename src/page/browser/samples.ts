@@ -9,7 +9,7 @@ const REFRESH_MS = 1500;
 /** The job is sampled only while a tab asks for it. */
 export function useSamples({ api, card }: TabProps, isPaused: boolean): Repeated<StepSamples[]> {
   return useRepeated(
-    () => api.post<StepSamples[]>('/api/samples', { job: card.job }),
+    () => api.post<StepSamples[]>('api/samples', { job: card.job }),
     isPaused || !card.isLive ? null : REFRESH_MS,
   );
 }

@@ -6,3 +6,8 @@ export interface TabProps {
   readonly api: Api;
   readonly card: JobCard;
 }
+
+export interface CommandProps extends TabProps {
+  /** What a suggested command needs to reach the job. */
+  readonly reach: string;
+}

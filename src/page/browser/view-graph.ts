@@ -6,14 +6,15 @@
  * available width, and draws the boxes as HTML over an SVG of arrows. Hovering over a box
  * highlights its arrows.
  */
-import { type ComponentChild, h, type RefObject } from 'preact';
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { type ComponentChild, h } from 'preact';
+import { useMemo, useRef, useState } from 'preact/hooks';
 import type { StepBox, StepGraph } from '../view.ts';
 import { BOX_HEIGHT, type Cell, inColumns } from './columns.ts';
-import { arrow, type Stage } from './steps.ts';
+import { arrow, canvasStyle, type Layout, orDownwards, placed, useWidth } from './graph-layout.ts';
+import type { Stage } from './steps.ts';
 import { ShareBar, shareText } from './time-share.ts';
 
-/** Limits in pixels. A graph that does not fit with the least values scrolls. */
+/** Limits in pixels. A graph that does not fit with the least values shrinks, or runs from top to bottom. */
 const BOX_WIDTH = { least: 150, most: 250 };
 const COLUMN_GAP = { least: 28, most: 220 };
 /** The part of the width that the boxes get. */
@@ -28,34 +29,16 @@ interface ViewGraphProps {
 export function ViewGraph({ graph, stages }: ViewGraphProps): ComponentChild {
   // The counts change with every poll, but the layout depends only on the boxes and edges.
   const shape = JSON.stringify([graph.edges, graph.boxes.map(({ id }) => id)]);
-  const { count, height, boxes, routes } = useMemo(() => inColumns(graph), [shape]);
   const frame = useRef<HTMLDivElement>(null);
   const frameWidth = useWidth(frame);
+  const layout = useMemo(() => fittedColumns(graph, frameWidth), [shape, frameWidth]);
+  const { width, height } = layout;
   const [hoveredId, setHoveredId] = useState('');
-  const boxWidth = clamp(BOX_WIDTH, (frameWidth * BOXES_SHARE) / count);
-  const gap = clamp(COLUMN_GAP, (frameWidth - count * boxWidth) / Math.max(1, count - 1));
-  const width = count * boxWidth + (count - 1) * gap;
-  const left = ({ column }: Cell): number => column * (boxWidth + gap);
-  const pathOf = (route: readonly Cell[]): string => {
-    const sides = route.flatMap((cell) =>
-      [0, boxWidth].map((x) => ({ x: left(cell) + x, y: cell.y })),
-    );
-    // The arrow runs from the right side of the first box to the left side of the last.
-    return arrow(sides.slice(1, -1));
-  };
-  const edges = routes.map((route, i) => {
-    const isHovered = graph.edges[i].includes(hoveredId);
-    return h('path', { key: i, d: pathOf(route), class: isHovered ? 'pointed' : '' });
+  const edges = layout.edges.map((d, i) => {
+    return h('path', { key: i, d, class: graph.edges[i].includes(hoveredId) ? 'pointed' : '' });
   });
   const drawn = graph.boxes.map((box) => {
-    const cell = boxes.get(box.id);
-    if (cell === undefined) return null;
-    const style = {
-      left: left(cell),
-      top: cell.y - BOX_HEIGHT / 2,
-      width: boxWidth,
-      height: BOX_HEIGHT,
-    };
+    const style = placed(layout.boxes.get(box.id));
     return h(Box, { key: box.id, box, graph, style, setHoveredId });
   });
   return h(
@@ -72,7 +55,7 @@ export function ViewGraph({ graph, stages }: ViewGraphProps): ComponentChild {
       },
       h(
         'div',
-        { class: 'canvas compact', style: { width: `${width}px`, height: `${height}px` } },
+        { class: 'canvas compact', style: canvasStyle(layout, frameWidth) },
         h('svg', { width, height, 'aria-hidden': 'true' }, edges),
         drawn,
       ),
@@ -81,17 +64,31 @@ export function ViewGraph({ graph, stages }: ViewGraphProps): ComponentChild {
   );
 }
 
-/** The width of an element in pixels. The component renders again when it changes. */
-function useWidth(element: RefObject<HTMLDivElement | null>): number {
-  const [width, setWidth] = useState(0);
-  useLayoutEffect(() => {
-    const measure = (): void => setWidth(element.current?.clientWidth ?? 0);
-    const observer = new ResizeObserver(measure);
-    if (element.current !== null) observer.observe(element.current);
-    measure();
-    return () => observer.disconnect();
-  }, []);
-  return width;
+function fittedColumns(graph: StepGraph, frameWidth: number): Layout {
+  const { count, height, boxes, routes } = inColumns(graph);
+  const boxWidth = clamp(BOX_WIDTH, (frameWidth * BOXES_SHARE) / count);
+  const gap = clamp(COLUMN_GAP, (frameWidth - count * boxWidth) / Math.max(1, count - 1));
+  const width = count * boxWidth + (count - 1) * gap;
+  const size = { width: boxWidth, height: BOX_HEIGHT };
+  const left = ({ column }: Cell): number => column * (boxWidth + gap);
+  const pathOf = (route: readonly Cell[]): string => {
+    const sides = route.flatMap((cell) =>
+      [0, boxWidth].map((x) => ({ x: left(cell) + x, y: cell.y })),
+    );
+    // The arrow runs from the right side of the first box to the left side of the last.
+    return arrow(sides.slice(1, -1), 'right');
+  };
+  const places = [...boxes].map(([id, cell]) => {
+    return [id, { ...size, x: left(cell) + boxWidth / 2, y: cell.y }] as const;
+  });
+  const across = {
+    width,
+    height,
+    boxes: new Map(places),
+    groups: new Map(),
+    edges: routes.map(pathOf),
+  };
+  return orDownwards(across, { ...graph, groups: [] }, size, frameWidth);
 }
 
 function clamp({ least, most }: typeof BOX_WIDTH, pixels: number): number {
@@ -101,8 +98,7 @@ function clamp({ least, most }: typeof BOX_WIDTH, pixels: number): number {
 interface BoxProps {
   readonly box: StepBox;
   readonly graph: StepGraph;
-  /** In pixels. */
-  readonly style: Readonly<Record<string, number>>;
+  readonly style: Readonly<Record<string, string>>;
   readonly setHoveredId: (id: string) => void;
 }
 
@@ -128,9 +124,7 @@ function Box({ box, graph, style, setHoveredId }: BoxProps): ComponentChild {
     'div',
     {
       class: isEnd ? 'step file' : 'step',
-      style: Object.fromEntries(
-        Object.entries(style).map(([side, pixels]) => [side, `${pixels}px`]),
-      ),
+      style,
       title: tooltipOf(box, graph),
       onPointerEnter: () => setHoveredId(id),
       onPointerLeave: () => setHoveredId(''),

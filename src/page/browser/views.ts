@@ -20,7 +20,7 @@ const RESTING_REFRESH_MS = 60_000;
 /** Each view, output and table of the job's queries, with the figures that its tasks report. */
 export function ViewsTab({ api, card }: TabProps): ComponentChild {
   const { value: views, problem } = useRepeated(
-    () => api.post<ViewCard[]>('/api/views', { job: card.job, stored: 'never' }),
+    () => api.post<ViewCard[]>('api/views', { job: card.job, stored: 'never' }),
     card.isLive ? REFRESH_MS : RESTING_REFRESH_MS,
   );
   const { value: samples } = useSamples({ api, card }, false);
@@ -80,7 +80,7 @@ function useStored({ api, card }: TabProps, shouldPreload: boolean): Stored & { 
   const load = async (): Promise<void> => {
     setStored({ ...stored, status: 'Reading the stored state…', isLoading: true });
     try {
-      const views = await api.post<ViewCard[]>('/api/views', { job: card.job, stored: 'always' });
+      const views = await api.post<ViewCard[]>('api/views', { job: card.job, stored: 'always' });
       const status = `Stored rows as committed at ${new Date().toLocaleTimeString()}.`;
       setStored({ views, status, isLoading: false });
     } catch (error) {

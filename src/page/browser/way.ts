@@ -18,7 +18,7 @@ export function WayTab({ api, card, tuple, follow }: WayProps): ComponentChild {
     if (tuple === '') return setWay('');
     let isOver = false;
     setWay('Searching the job’s logs…');
-    const read = api.get<readonly WayStep[]>('/api/trace', { job: card.job, tuple });
+    const read = api.get<readonly WayStep[]>('api/trace', { job: card.job, tuple });
     void read
       .catch((error: Error) => error.message)
       .then((found) => {
@@ -46,6 +46,7 @@ export function WayTab({ api, card, tuple, follow }: WayProps): ComponentChild {
       }),
       h('button', { class: 'act' }, 'Trace record'),
     ),
+    h('p', { class: 'soft' }, 'IDs count from 0, so in.txt:17 is the 18th record of in.txt.'),
     typeof way === 'string'
       ? h('p', { class: 'soft', role: 'status' }, way)
       : h(

@@ -8,9 +8,11 @@ import { parseJobFile, planJob, type SourceSpec } from '../../../src/job/index.t
 import { serviceHere } from '../../../src/node/index.ts';
 import { metricsText } from '../../../src/page/metrics.ts';
 import { range } from '../../e2e/helpers/place.ts';
+import { whyNoBrowser } from '../../helpers/browser.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../../helpers/processes.ts';
+import { answers, openRun, sees } from '../../page/open-page.ts';
 import { copyJob, follow, lettersOf, readAll, untilNoLag } from './jobs.ts';
 import { RangedTopic } from './ranged-topic.ts';
 import type { Sent } from './servers.ts';
@@ -138,6 +140,25 @@ kafkaTest('the consumer lag of a stalled job keeps growing', async (t, { client,
   await untilLag(800);
   t.pass();
 });
+
+kafkaTest(
+  'the web UI shows the consumer lag of a stalled job',
+  async (t, { client, url, place }) => {
+    await client.create('watched', 1);
+    const large = range(0, 300).map(() => ({ value: 'x'.repeat(10_000), partition: 0 }));
+    await client.produce('watched', large);
+    follow(t, place, copyJob(place, 'watched', { url: url('watched'), follow: true, rate: 0.01 }));
+    const page = await openRun(t, place);
+    await sees(page, /^consumer lag (29\d|300)$/);
+    await answers(
+      page,
+      'Is it keeping up',
+      /No, watched is behind.*; (29\d|300) records to process/,
+    );
+    t.pass();
+  },
+  whyNoBrowser(),
+);
 
 kafkaTest(
   'a followed topic is read with its new partitions, and resumes where it stopped',

@@ -2,7 +2,10 @@
 import test, { type ExecutionContext } from 'ava';
 import { jobView, untilCurrent, untilLag, untilResting } from '../../e2e/helpers/freshness.ts';
 import { Place } from '../../e2e/helpers/place.ts';
+import { whyNoBrowser } from '../../helpers/browser.ts';
 import { until } from '../../helpers/poll.ts';
+import { testUnless } from '../../helpers/skip.ts';
+import { answers, openRun } from '../../page/open-page.ts';
 import { followedRun, serialTest } from './followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 import { ViewShop } from './view-shop.ts';
@@ -132,3 +135,27 @@ serialTest('verify --source ends a rest', async (t) => {
   await stopWriting();
   t.like(await shop.verify(), { code: 0 });
 });
+
+testUnless(
+  postgresMissing ?? whyNoBrowser(),
+  'the web UI shows the lag of a mirror, and its tables',
+  async (t) => {
+    const place = new Place(t);
+    await server.sql('CREATE TABLE shown (id int PRIMARY KEY); INSERT INTO shown VALUES (1)');
+    const changes = `rainstorm.changes('${server.directUrl('shown')}', follow=True)`;
+    const mirror = `${changes}.to('${server.url('shown_copy')}', apply=True)`;
+    place.write('job.py', `import rainstorm\n${mirror}\nrainstorm.run()\n`);
+    followedRun(t, place, ['run', 'job.py']);
+    const page = await openRun(t, place);
+    const tables = page.getByRole('region', { name: 'Mirrored tables' });
+    await tables.getByRole('row', { name: /^shown\S* following 0 s/ }).waitFor();
+
+    const commit = await server.begin('LOCK TABLE shown_copy IN EXCLUSIVE MODE');
+    await server.sql('INSERT INTO shown VALUES (2)');
+    await tables.getByRole('row', { name: /^shown\S* \w+ [1-9]\d* s/ }).waitFor();
+    t.is(await page.getByText('All input so far is processed').count(), 0);
+    await commit();
+    await answers(page, 'Is it keeping up', /Yes\s*All input so far is processed/);
+  },
+  { isSerial: true },
+);

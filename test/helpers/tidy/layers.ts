@@ -28,6 +28,7 @@ export const layers: Readonly<Record<string, number>> = {
   'job-compiler': 12,
   'job-manager': 13,
   node: 14,
+  health: 14,
   page: 15,
   manual: 15,
   cli: 16,

@@ -1,0 +1,41 @@
+/** How much input a job has left, and how long that will take, from what its stages count. */
+import { backlogsOf, isResting, type JobView, tuplesOfOne } from '../leader/index.ts';
+
+/** The backlog counts as growing if input arrives this many times as fast as it is processed. */
+const GROWTH_FACTOR = 1.05;
+
+export interface Backlog {
+  /** Source records that have not passed all stages. */
+  readonly records: number;
+  /** Some of them are unread, and their number was estimated from their size. */
+  readonly isEstimate: boolean;
+  /** Null until the rates have been measured. */
+  readonly isGrowing: boolean | null;
+  /** The estimated time to the end; null for a followed source, or if a stage stands still. */
+  readonly remainingMs: number | null;
+}
+
+/** Null if a task has not been counted. Nothing watches the input of a job that is not running. */
+export function backlogOf(view: JobView): Backlog | null {
+  const { state, stages, absentTasks, isFollowed } = view;
+  if (state === 'finished')
+    return { records: 0, isEstimate: false, isGrowing: false, remainingMs: 0 };
+  if (isResting(state) || stages.length === 0 || absentTasks?.uncounted) return null;
+  // For each stage, its backlog and its speed, both in source records.
+  const queues = backlogsOf(stages).map((records, i) => {
+    const speed = (stages[i + 1].trend?.speed ?? 0) / (tuplesOfOne(stages, i + 1) || 1);
+    return { records: Math.floor(records), speed };
+  });
+  const slowest = Math.min(...queues.map(({ speed }) => speed));
+  const wanted = stages[0].trend?.wanted;
+  const { unread = 0, unreadLog = 0, unreadRecords } = stages[0].counts;
+  const waiting = queues.filter(({ records }) => records > 0);
+  const timesMs = waiting.map(({ records, speed }) => (records * 1000) / speed);
+  const hasEnd = !isFollowed && waiting.length > 0 && timesMs.every(Number.isFinite);
+  return {
+    records: Math.max(0, ...waiting.map(({ records }) => records)),
+    isEstimate: unread > unreadLog && unreadRecords === undefined,
+    isGrowing: wanted === undefined ? null : wanted > slowest * GROWTH_FACTOR,
+    remainingMs: hasEnd ? Math.round(Math.max(...timesMs)) : null,
+  };
+}

@@ -1,0 +1,206 @@
+/**
+ * Sums up the health of all jobs for the questions at the top of the web UI. The worst finding
+ * gives the answer: "no" comes before "unknown", and that before "yes".
+ */
+import { humanCount, roughDuration } from '../core/index.ts';
+import { describeAbsentTasks, describeProgress, type JobHealth } from '../health/index.ts';
+import { sumOfLate } from '../job/index.ts';
+import { isResting } from '../leader/index.ts';
+import { type Facts, isCurrent, type JobFacts, lateOf } from './facts.ts';
+import { capitalized } from './sentences.ts';
+import type { Answer } from './view.ts';
+
+export type Reply = Omit<Answer, 'question'>;
+
+type Progress = JobHealth['keepingUp']['reason'];
+
+/** An operator with more restarts than this in one attempt is reported as crashing. */
+const RESTARTS_MANY = 100;
+/** The findings of `keepingUp`, worst first. */
+const SEVERITY: readonly Progress[] = [
+  'outage',
+  'stale-view',
+  'behind',
+  'paused-table',
+  'not-reading',
+  'unmeasured',
+  'bounded',
+  'copying',
+  'trailing',
+  'caught-up',
+  'finished',
+];
+/** With these, the results are as current as the job is allowed to keep them. */
+const CURRENT: readonly Progress[] = ['caught-up', 'trailing'];
+const PROBLEMS: Partial<Record<Progress, string>> = {
+  outage: 'is paused',
+  'stale-view': 'has a stale view',
+  behind: 'is behind',
+  'paused-table': 'has a paused table',
+};
+
+export function isLive({ view }: JobFacts): boolean {
+  return !isResting(view.state);
+}
+
+/** A job says nothing about the present once a later one has its name. */
+function currentJobs({ jobs }: Facts): JobFacts[] {
+  const views = jobs.map(({ view }) => view);
+  return jobs.filter((job) => isLive(job) || isCurrent(job.view, views));
+}
+
+/** For "Is it running?"; null if no job has failed. The cause is on the job's card. */
+export function failureReply(facts: Facts): Reply | null {
+  const failed = currentJobs(facts).filter(({ health }) => health.running.reason === 'failed');
+  const [first, ...others] = failed.map(({ view }) => view);
+  if (first === undefined) return null;
+  const who = others.length === 0 ? first.name : `${others.length + 1} jobs`;
+  const ago = roughDuration(facts.at - (first.endedAt ?? facts.at));
+  const when = others.length === 0 ? `${ago} ago` : `Most recently ${first.name}, ${ago} ago`;
+  return {
+    says: `${facts.jobs.some(isLive) ? 'Partly' : 'No'}, ${who} failed`,
+    isBad: true,
+    more: `${when}. Fix the cause below, and run it again`,
+    about: { job: first.job, tab: 'log' },
+  };
+}
+
+/** For "Is it running?"; null if all tasks of all live jobs are. The leader repairs this by itself. */
+export function interruptionReply({ jobs }: Facts): Reply | null {
+  const live = jobs.filter(isLive);
+  const halted = live.filter(({ health }) => health.running.answer !== 'yes');
+  if (halted.length === 0) return null;
+  const { view, health } = halted[0];
+  const absent = describeAbsentTasks(view, health);
+  const more = absent === null ? `${view.name} is ${view.state}` : `${view.name}: ${absent}`;
+  const reply = { isBad: false, more, about: { job: view.job, tab: 'tasks' } } as const;
+  if (health.running.answer === 'unknown') return { ...reply, says: 'Unknown' };
+  if (health.running.reason === 'recovering' || halted.length < live.length)
+    return { ...reply, says: 'Partly' };
+  return { ...reply, says: health.running.reason === 'starting' ? 'Not yet' : 'No' };
+}
+
+export function keepingUpReply(facts: Facts): Reply {
+  const severityOf = ({ health }: JobFacts): number => SEVERITY.indexOf(health.keepingUp.reason);
+  const jobs = expectedToKeepUp(facts).toSorted(
+    (a, b) =>
+      severityOf(a) - severityOf(b) ||
+      Number(b.view.state === 'failed') - Number(a.view.state === 'failed') ||
+      (b.view.lagMs ?? 0) - (a.view.lagMs ?? 0),
+  );
+  if (jobs.length === 0) return { says: 'Yes', isBad: false, more: 'No backlog', about: 'jobs' };
+  const { view, health } = jobs[0];
+  const { answer, reason } = health.keepingUp;
+  if (reason === 'not-reading') return haltedReply(jobs[0]);
+  const evidence = describeProgress(view, health);
+  const about = { job: view.job, tab: 'tasks' } as const;
+  const named = `${view.name}: ${evidence}`;
+  if (answer !== 'no') {
+    const isAboutAll = jobs.length === 1 || reason === 'finished';
+    const more = isAboutAll ? capitalized(evidence) : named;
+    return { says: answer === 'yes' ? 'Yes' : 'Unknown', isBad: false, more, about };
+  }
+  const behind = jobs.filter((job) => job.health.keepingUp.reason === 'behind');
+  if (reason === 'behind' && behind.length > 1)
+    return { says: `No, ${behind.length} jobs are behind`, isBad: true, more: named, about };
+  return { says: `No, ${view.name} ${PROBLEMS[reason]}`, isBad: true, more: evidence, about };
+}
+
+/**
+ * The live jobs, and those that wait to be resumed. Beside live jobs, a bounded one that has halted
+ * says nothing about keeping up. A job that has ended for good counts only if it was the last.
+ */
+function expectedToKeepUp(facts: Facts): JobFacts[] {
+  const jobs = currentJobs(facts);
+  const hasLiveJob = jobs.some(isLive);
+  const lastEnd = Math.max(...jobs.map(({ view }) => view.endedAt ?? 0));
+  return jobs.filter((job) => {
+    const { isPending, isFollowed, endedAt } = job.view;
+    if (isLive(job)) return true;
+    if (isPending) return false; // the old version reads its input
+    if (job.health.running.reason === 'ended') return !hasLiveJob && endedAt === lastEnd;
+    return !hasLiveJob || isFollowed === true;
+  });
+}
+
+/** Only a failure is bad, because the user has asked for the rest. */
+function haltedReply({ view: { job, name, state } }: JobFacts): Reply {
+  if (state === 'failed') {
+    const more = `The backlog of ${name} is not measured until it resumes`;
+    return { says: 'No, input is not being read', isBad: true, more, about: { job, tab: 'tasks' } };
+  }
+  const [says, more] =
+    state === 'suspended'
+      ? [`No, ${name} is suspended`, 'Its input waits until you run it again']
+      : [`No, ${name} was ${state}`, 'Input that it had not read by then is not processed'];
+  return { says, isBad: false, more, about: 'jobs' };
+}
+
+export function processedReply(facts: Facts): Reply {
+  const jobs = currentJobs(facts);
+  const withReason = (reason: JobHealth['processed']['reason']): JobFacts | undefined =>
+    jobs.find(({ health }) => health.processed.reason === reason);
+  const no = ({ view }: JobFacts, says: string, more: string): Reply => {
+    return { says: `No, ${says}`, isBad: true, more, about: { job: view.job, tab: 'tasks' } };
+  };
+  const dropped = jobs.reduce((sum, { view }) => sum + (view.late ?? 0), 0);
+
+  const failed = withReason('failed');
+  if (failed) return no(failed, `${failed.view.name} failed`, 'Its results are incomplete');
+  if (withReason('dead-letters')) return deadLettersReply(jobs, dropped);
+  const crashing = crashReply(jobs);
+  if (crashing !== null) return crashing;
+  const lost = withReason('lost');
+  if (lost) {
+    const more = `${lost.view.name}: they were deleted before the job could read them`;
+    return no(lost, `${humanCount(lost.view.lost ?? 0)} lost at the source`, more);
+  }
+  const late = withReason('late');
+  if (late) {
+    const steps = lateOf(late).filter(({ isHandled }) => !isHandled);
+    const worst = steps.toSorted((a, b) => b.count - a.count).at(0);
+    const more = `${late.view.name}: step ${worst?.step}. Raise late=, or handle late records`;
+    return no(late, `${humanCount(dropped)} dropped as late`, more);
+  }
+  // The user has given up the results of a cancelled job.
+  const uncounted = jobs.find(
+    ({ view, health }) => health.processed.answer === 'unknown' && view.state !== 'cancelled',
+  );
+  if (uncounted) {
+    const more = `No failed record is known, but the counts of ${uncounted.view.name} are incomplete`;
+    return { says: 'Unknown', isBad: false, more, about: 'jobs' };
+  }
+  const handled = sumOfLate(jobs.flatMap(lateOf), 'handled');
+  const more = handled > 0 ? `; ${humanCount(handled)} late, passed to late() or on_late` : '';
+  const hasInputLeft = jobs.some(
+    (job) => isLive(job) && !CURRENT.includes(job.health.keepingUp.reason),
+  );
+  return hasInputLeft
+    ? { says: 'Not yet', isBad: false, more: `No dead letters so far${more}`, about: 'jobs' }
+    : { says: 'Yes', isBad: false, more: `No dead letters${more}`, about: 'jobs' };
+}
+
+function deadLettersReply(jobs: readonly JobFacts[], dropped: number): Reply {
+  const sum = jobs.reduce((total, { health }) => total + health.deadLetters, 0);
+  const [{ view }] = jobs.toSorted((a, b) => b.health.deadLetters - a.health.deadLetters);
+  const stage = view.stages.find(({ counts }) => (counts.dead ?? 0) > 0);
+  const andLate = dropped > 0 ? ` and ${humanCount(dropped)} dropped as late` : '';
+  return {
+    says: `No, ${humanCount(sum)} failed${andLate}`,
+    isBad: true,
+    more: `${view.name}: ${stage === undefined ? 'see its dead letters' : `stage ${stage.name}`}`,
+    about: { job: view.job, tab: 'letters' },
+  };
+}
+
+function crashReply(jobs: readonly JobFacts[]): Reply | null {
+  const tasks = jobs.filter(isLive).flatMap((job) => job.tasks);
+  const crashing = tasks.find(({ counts }) => (counts.restarts ?? 0) > RESTARTS_MANY);
+  if (crashing === undefined) return null;
+  return {
+    says: `No, ${crashing.name} keeps crashing`,
+    isBad: true,
+    more: `Its operator has restarted ${humanCount(crashing.counts.restarts)} times`,
+    about: { job: crashing.job, tab: 'log' },
+  };
+}

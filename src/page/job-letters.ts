@@ -1,0 +1,64 @@
+/** A cache of the number of each job's stored dead letters, for the web UI and the metrics. */
+import type { Service } from '../api/index.ts';
+import type { Clock } from '../core/index.ts';
+import { LetterCounter, type StoredLetters } from '../health/index.ts';
+import { type JobView, sumCounts } from '../leader/index.ts';
+import { ViewPart } from './view-part.ts';
+
+/** `dlq dismiss` changes only files, so they are read again after this long. */
+const REFRESH_MS = 5000;
+/** All replicas of a file may be down. */
+const LIMIT_MS = 1000;
+
+interface Entry {
+  readonly counter: LetterCounter;
+  readonly part: ViewPart<Count>;
+  latest: Count | null;
+}
+
+interface Count {
+  readonly letters: StoredLetters;
+  /** What the leader said of the job when the count began. */
+  readonly version: string;
+  readonly at: number;
+}
+
+export class JobLetters {
+  readonly #clock: Clock;
+  readonly #jobs = new Map<string, Entry>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Null if the files have not been read in time. @param isCluster some files may be out of reach */
+  async of(service: Service, view: JobView, isCluster: boolean): Promise<StoredLetters | null> {
+    const entry = this.#entryOf(view.job);
+    const { dead = 0 } = sumCounts(view.stages.map(({ counts }) => counts));
+    const version = `${view.state} ${dead} ${view.retried}`;
+    const at = this.#clock.now();
+    const { latest, counter, part } = entry;
+    if (latest?.version === version && at - latest.at < REFRESH_MS) return latest.letters;
+    const count = async (): Promise<Count> => {
+      return { letters: await counter.count(service), version, at };
+    };
+    entry.latest = isCluster ? ((await part.get(count))?.value ?? null) : await count();
+    // An older count still proves that there are letters, but not that there are none.
+    const isCurrent = entry.latest?.version === version && at - entry.latest.at < 2 * REFRESH_MS;
+    return isCurrent || entry.latest?.letters.total ? (entry.latest?.letters ?? null) : null;
+  }
+
+  /** Drops what is known of all other jobs. */
+  keepOnly(views: readonly JobView[]): void {
+    const kept = new Set(views.map(({ job }) => job));
+    for (const job of this.#jobs.keys()) if (!kept.has(job)) this.#jobs.delete(job);
+  }
+
+  #entryOf(job: string): Entry {
+    return this.#jobs.getOrInsertComputed(job, () => ({
+      counter: new LetterCounter(job),
+      part: new ViewPart({ clock: this.#clock, limitMs: LIMIT_MS }),
+      latest: null,
+    }));
+  }
+}
