@@ -6,6 +6,7 @@ import {
   humanPercent,
   humanRate,
 } from '../../core/index.ts';
+import { TASKS_MAX } from '../../job/index.ts';
 import type { Terminal } from './terminal.ts';
 import { displayWidth, fitText, visible } from './text.ts';
 
@@ -180,7 +181,8 @@ function limitTexts({ tasks, limit, busy, needed }: StageProgress): string[] {
   const texts = tasks === undefined ? [] : [tasks === 1 ? '1 task' : `${tasks} tasks`];
   if (limit === undefined) return texts;
   const who = limit === 'task' ? 'one task is the bottleneck' : 'bottleneck';
-  const more = needed === undefined ? [] : [`needs ${needed}`];
+  const more =
+    needed === undefined ? [] : [`needs ${needed > TASKS_MAX ? `more than ${TASKS_MAX}` : needed}`];
   return [...texts, `${who} (${humanPercent(busy, 1)} busy)`, ...more];
 }
 
