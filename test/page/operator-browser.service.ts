@@ -77,8 +77,9 @@ testUnless(
 
     running.interrupt();
     await running.ended;
-    await answers(page, 'Is it running', /(Idle|Unknown)/);
+    await sees(page, /the run has ended$|^No response since /);
     const idle = await serve(t, place, ['ui', '--ui-bind', `127.0.0.1:${port}`]);
+    await sees(page, ', served by this machine');
     await answers(page, 'Is it keeping up', /No, shop is suspended/);
     await page.getByRole('button', { name: 'No, 1 failed' }).click();
     await sees(page, 'Download 1 failed record');
