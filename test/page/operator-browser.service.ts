@@ -89,12 +89,14 @@ testUnless(
     const isListed = async () => (await place.run(['jobs'])).stdout.includes('1 failed record');
     await until(isListed, { what: 'the same count in `jobs`' });
 
-    await serve(t, place, words);
+    await serve(t, place, [...words, '--ui-actions']);
     await answers(page, 'Is it running', /Yes/);
     appendFileSync(place.path('in.jsonl'), order(240, 'dear') + order(241, null));
     await sees(page, 'Download 3 failed records');
     await sees(page, /^TypeError/);
     t.regex(await page.locator('.letter').innerText(), /"free"/, 'the chosen letter stays');
+    await openTab(page, 'Tasks');
+    await sees(page.locator('.stop'), 'A stopped job cannot be resumed.');
     t.deepEqual(await accessProblems(page), []);
   },
 );
