@@ -52,9 +52,12 @@ const routesOfPlan = new WeakMap<JobPlan, readonly Route[]>();
 
 /** A job that is not running has only its paused tables. */
 export function viewMirroredTables(run: JobRun, isActive: boolean): MirroredTables {
-  const running = isActive
-    ? routesOf(run.plan).flatMap((route) => viewTable(run, route) ?? [])
-    : [];
+  const routes = isActive ? routesOf(run.plan) : [];
+  const written = routes.filter(({ writer }) => run.attempts.get(writer)?.gauge.counts.out);
+  const readersWithRows = new Set(written.map(({ reader }) => reader));
+  const running = routes.flatMap(
+    (route) => viewTable(run, route, readersWithRows.has(route.reader)) ?? [],
+  );
   const paused = pausedTables(run.plan.spec).map(({ name, source, sink, reason }): TableView => {
     const urls = { source: withoutOptions(source), sink: withoutOptions(sink) };
     return { name, ...urls, state: 'paused', reason };
@@ -85,8 +88,15 @@ function tracedRoutes(plan: JobPlan): Route[] {
   });
 }
 
-/** Null for a table that is read once and has been written. */
-function viewTable({ plan, attempts }: JobRun, route: Route): TableView | null {
+/**
+ * Null for a table that is read once and has been written.
+ * @param haveRowsArrived some rows of its reader have reached the log of a sink, so the first copy is past the steps
+ */
+function viewTable(
+  { plan, attempts }: JobRun,
+  route: Route,
+  haveRowsArrived: boolean,
+): TableView | null {
   const { file, follow } = plan.spec.sources[route.source];
   const { sink, stage } = route.output;
   const names = { name: route.name, source: file, sink: sink.file, stage };
@@ -103,7 +113,9 @@ function viewTable({ plan, attempts }: JobRun, route: Route): TableView | null {
     return { ...names, state: 'waiting', reason, ...(lagMs > 0 && { lagMs }), ...copy };
   }
   const { out = 0, delivered = 0 } = writer?.gauge.counts ?? {};
-  const mayHaveRows = out > 0 || copy.copy !== undefined || reader?.gauge.lag?.isCatchingUp;
+  const isReading = copy.copy !== undefined || reader?.gauge.lag?.isCatchingUp;
+  const isInSteps = lagMs > 0 && !haveRowsArrived;
+  const mayHaveRows = out > 0 || isReading || isInSteps;
   const awaitsFirstCommit = delivered === 0 && mayHaveRows;
   const isCopying = !follow || awaitsFirstCommit || (copy.copy !== undefined && !copy.copy.isDone);
   return isCopying
