@@ -41,6 +41,10 @@ class Conflict(Exception):
     """Another writer has committed first, so nothing was committed."""
 
 
+class UnknownHistory(ConnectorError):
+    """The table no longer shows whether a batch was undone."""
+
+
 class LakeTable(Protocol):
     """A table, which need not exist yet. Only `load` and the table's own commits change the version that it shows."""
 
@@ -62,8 +66,8 @@ class LakeTable(Protocol):
     def last_batch(self) -> int:
         """The number that this writer has committed last, or 0."""
 
-    def has_undone_batch(self) -> bool:
-        """Whether a rollback or a replacement has undone the commit of the last batch."""
+    def has_undone_batch(self, writer: str) -> bool:
+        """Whether a rollback or a replacement has undone a writer's last batch. Raises UnknownHistory."""
 
     def owner(self) -> str | None:
         """The text for `Batch.claim`."""
@@ -151,6 +155,15 @@ class LakeSink(TransactionalSink):
         from .rows import by_lower_case
 
         by_lower_case(names)
+
+    def is_undone(self, writer: str) -> bool:
+        with self._using() as table:
+            table.load()
+            try:
+                return table.has_undone_batch(writer)
+            except UnknownHistory as error:  # it must not keep other jobs from the table
+                self.context.warn(str(error))
+                return True
 
     def open(self) -> int:
         with self._using() as table:
@@ -270,7 +283,7 @@ class LakeSink(TransactionalSink):
             causes = 'it was dropped or replaced, or another writer has overwritten a commit'
             problem = f'the table no longer has the progress of this job, so {causes}'
             raise ConnectorError(f'{problem}; start over with --restart')
-        if stored and self._table.has_undone_batch():
+        if stored and self._table.has_undone_batch(self.context.id):
             problem = 'the table was rolled back or replaced, so it lacks results that this job has committed'
             raise ConnectorError(f'{problem}; undo that, or start over with --restart')
         return stored

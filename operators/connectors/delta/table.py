@@ -61,8 +61,8 @@ class Table:
         self._markers = f'_rainstorm/{context.id}'
         self._table: Any = None
         self._synced: int | None = None
-        # A version that is known to have the last batch.
-        self._intact: int | None = None
+        # By writer, a version that is known to have its last batch.
+        self._intact: dict[str, int] = {}
         self._vacuum = upkeep.Vacuum()
 
     def load(self) -> None:
@@ -95,14 +95,15 @@ class Table:
         committed = self._table and self._table.transaction_version(self._context.id)
         return int(committed or max(map(int, self._names_in(self._markers)), default=0))
 
-    def has_undone_batch(self) -> bool:
-        if self._table is None or not self._table.transaction_version(self._context.id):
+    def has_undone_batch(self, writer: str) -> bool:
+        if self._table is None or not self._table.transaction_version(writer):
             return False
         files = self._files()
-        history.check_recent_commits(files, self._context.id, self._table.version())
-        if not history.keeps_last_commit(files, self._context.id, self._table.version(), self._intact):
+        if writer == self._context.id:  # its error is for the job that is writing
+            history.check_recent_commits(files, writer, self._table.version())
+        if not history.keeps_last_commit(files, writer, self._table.version(), self._intact.get(writer)):
             return True
-        self._intact = self._table.version()
+        self._intact[writer] = self._table.version()
         return False
 
     def owner(self) -> str | None:

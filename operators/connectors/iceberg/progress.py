@@ -19,8 +19,7 @@ from typing import Any
 from pyiceberg.serializers import FromInputFile
 from pyiceberg.table.snapshots import ancestors_of
 
-from rainstorm.connectors import ConnectorError
-
+from .._lake.sink import UnknownHistory
 from .contents import Contents
 
 _BATCH = 'rainstorm.batch.'
@@ -43,7 +42,7 @@ class Progress:
         return dict(zip(self.names, (str(number), str(sequence), f'{sequence}:{snapshot_id}')))
 
     def is_undone(self, table: Any, contents: Contents) -> bool:
-        """Raises ConnectorError if the table no longer shows it."""
+        """Raises UnknownHistory if the table no longer shows it."""
         name = _SEQUENCE + self._writer
         if name not in table.properties or _is_in_lineage(table, self._writer):
             return False
@@ -55,7 +54,7 @@ class Progress:
                 return False
         descends = _descends_from(table, int(table.properties[name]))
         if descends is None:
-            raise ConnectorError(
+            raise UnknownHistory(
                 'other programs have replaced the files of the last batch and removed the history since, so a rollback '
                 f'may have undone it; if there was none, remove the property {name} of the table, and otherwise start '
                 'over with --restart'

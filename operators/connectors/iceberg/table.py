@@ -103,8 +103,8 @@ class Table:
     def last_batch(self) -> int:
         return 0 if self._table is None else self._progress.last_batch(self._table)
 
-    def has_undone_batch(self) -> bool:
-        return self._progress.is_undone(self._table, self._contents)
+    def has_undone_batch(self, writer: str) -> bool:
+        return Progress(writer).is_undone(self._table, self._contents)
 
     def owner(self) -> str | None:
         return None if self._table is None else self._table.properties.get(_OWNER)

@@ -5,7 +5,7 @@ The rules are those of `src/connectors/sql/table-owner.ts`:
 1. A job that holds all rows of a table becomes its *owner* with its first batch, and fails once another job has.
 2. A rebuild, a new version or a job from a savepoint takes a table only from the jobs that it continues.
 3. The first batch of a new version also stops the writers that it replaces, even if they only add rows.
-4. A scheduled load leaves a *mark*: the number of its run, and whether the table is known to have rows.
+4. A scheduled load leaves a *mark*: the number of its run, its first writer, and whether the table is known to have rows.
 """
 
 from __future__ import annotations
@@ -48,8 +48,13 @@ class Claim(NamedTuple):
         if self.replaces and is_first_batch:
             after['replaced'] = list(self.replaces)
         if self.load is not None:
-            after['marks'] = {**marks_in(stored), self.load['id']: {'run': self.load['run'], 'hasRows': has_rows}}
+            after['marks'] = self._with_mark(marks_in(stored), self.load, has_rows)
         return None if after == before else json.dumps(after)
+
+    def _with_mark(self, marks: Mapping[str, Any], load: Mapping[str, Any], has_rows: bool) -> Mapping[str, Any]:
+        earlier = marks.get(load['id'], {})
+        writer = earlier.get('writer', self.writer) if earlier.get('run') == load['run'] else self.writer
+        return {**marks, load['id']: {'run': load['run'], 'writer': writer, 'hasRows': has_rows}}
 
     def _check_owner(self, found: Mapping[str, str] | None, is_first_batch: bool) -> None:
         assert self.owner is not None

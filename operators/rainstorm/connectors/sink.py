@@ -94,6 +94,13 @@ class Sink(Endpoint):
     def check_columns(self, names: list[str]) -> None:
         """Raise `ConnectorError` if no table can have these columns. Submission asks for a mirror of PostgreSQL."""
 
+    def is_undone(self, writer: str) -> bool | Awaitable[bool]:
+        """Return whether a rollback has undone the last batch of the sink whose `context.id` was `writer`.
+
+        Define it if a rollback keeps the text of `Batch.claim`. It is called after `check`, for scheduled loads.
+        """
+        return False
+
     def open(self) -> int | None | Awaitable[int | None]:
         """Connect, and return the number of the last batch that the writer `context.id` has written, or 0.
 

@@ -57,7 +57,16 @@ async function passes(t: ExecutionContext, ...args: string[]): Promise<void> {
   t.regex(await report, /^Ran [1-9]\d* tests? in .*\n\nOK$/m);
 }
 
-for (const subject of ['rules', 'types', 'columns', 'formats', 'others', 'stores', 'hosted']) {
+for (const subject of [
+  'rules',
+  'types',
+  'columns',
+  'formats',
+  'others',
+  'loads',
+  'stores',
+  'hosted',
+]) {
   const module = `${subject}_test`;
   testUnless(missing, `the sinks pass ${module}.py`, (t) => passes(t, module), SERIAL);
 }

@@ -95,7 +95,12 @@ class PluginServer:
             return {**common, 'columns': list(info.columns.items()), 'key': list(info.key), 'group': info.group}
         if names := head.get('columnNames'):
             endpoint.check_columns(names)
-        found = {'owner': owner_in(info.owner), 'marks': marks_in(info.owner), 'database': info.database}
+        marks = {
+            load: mark
+            for load, mark in marks_in(info.owner).items()
+            if 'writer' not in mark or not result_of(endpoint.is_undone(mark['writer']))
+        }
+        found = {'owner': owner_in(info.owner), 'marks': marks, 'database': info.database}
         optional = {name: value for name, value in found.items() if value}
         return {**common, 'hasRows': bool(info.has_rows), **optional}
 
