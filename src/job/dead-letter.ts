@@ -256,13 +256,21 @@ function originOfFailed(letter: DeadLetterLine, { sources, stages }: InputNaming
   if (result !== null) return result;
   if (file === undefined) return letter.id;
 
-  // A file of a folder or a pattern has another name than its source, so a sole source always matches.
-  const source = sources.length === 1 ? sources[0] : sources.find((named) => named.file === file);
+  // A file of a folder or a pattern has another name than its source, so it may belong to any.
+  const named = sources.filter((source) => source.file === file);
+  const candidates = named.length > 0 ? named : sources;
+  const places = new Set(candidates.map((source) => placeIn(source, Number(number))));
+  const [agreed = placeIn(undefined, Number(number))] = places;
+  const place = `${places.size > 1 ? `record ${Number(number) + 1}` : agreed} of ${file}`;
+  return derivation ? `a record derived from ${place}` : place;
+}
+
+/** Such as `line 5`, for the record with this number from 0. */
+function placeIn(source: InputNaming['sources'][number] | undefined, number: number): string {
   const { format = 'lines', skip = 0 } = source ?? {};
   const skipped = format === 'lines' && skip !== 'auto' ? skip : 0;
   const unit = format === 'lines' && hasLines(source) ? 'line' : 'record';
-  const place = `${unit} ${Number(number) + 1 + skipped} of ${file}`;
-  return derivation ? `a record derived from ${place}` : place;
+  return `${unit} ${number + 1 + skipped}`;
 }
 
 /** Why it failed: its trace, or the cause where there is none, as for a key that a record lacks. */

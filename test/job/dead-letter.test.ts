@@ -121,6 +121,9 @@ test('an input is named by its line as people count, and by what it says', (t) =
     'line 7 of in.txt: "fünf\\n"',
     'below a title of two lines',
   );
+  const folders = ['a', 'b'].map((file) => ({ file, format: 'csv' }) as const);
+  for (const several of [folders, [...folders, { file: 'c', format: 'lines' } as const]])
+    t.is(inputOf(letter, { sources: several, stages: [] }), 'record 5 of in.txt: "fünf\\n"');
   t.is(inputOf({ ...letter, id: 'strange' }, { sources: [], stages: [] }), 'strange: "fünf\\n"');
 });
 
