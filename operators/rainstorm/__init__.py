@@ -66,6 +66,7 @@ with kept_bytecode():
 
 with kept_bytecode(), _code_cache.Bundle('package'):
     from . import sql as _sql  # loaded first, because that binds the name which the function `sql` needs
+    from ._errors import Unavailable
     from ._failed_records import FailedRecordsError
     from ._report import count
     from ._rows import Row
@@ -91,12 +92,13 @@ if TYPE_CHECKING:
     from ._changes import Delete
     from .api.query import sql
     from .api.submitting import Job, JobError, JobStatus, submit
+    from .api.tables import files, table
 
     log: Logger
 
 __all__ = ['ARRIVAL', 'Delete', 'FailedRecordsError', 'Job', 'JobError', 'JobStatus', 'Message', 'Record', 'Row', 'Stream',
-           'Timer', 'agg', 'changes', 'count', 'csv', 'jsonl', 'lines', 'log', 'run', 'source', 'sql', 'submit',
-           'timer', 'union', 'unwatched']
+           'Timer', 'Unavailable', 'agg', 'changes', 'count', 'csv', 'files', 'jsonl', 'lines', 'log', 'run', 'source',
+           'sql', 'submit', 'table', 'timer', 'union', 'unwatched']
 
 
 def __getattr__(name: str) -> Any:
@@ -127,6 +129,11 @@ def __getattr__(name: str) -> Any:
             from .api import submitting
 
         return getattr(submitting, name)
+    if name in ('files', 'table'):
+        with kept_bytecode():
+            from .api import tables
+
+        return getattr(tables, name)
     if name != 'log':
         from .api.advice import package_remedy
         from .api.uncaught import wrong_call

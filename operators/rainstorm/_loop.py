@@ -13,8 +13,10 @@ Running results go through the steps behind their aggregate in the same loop, in
 """
 from __future__ import annotations
 
+from ._errors import Unavailable
 from ._steps import LOOP_FILE, dictionary
 from ._unfinished import ALWAYS_TRUE, UNAWAITED, UNFINISHED, needs_check, refuse_unfinished
+from ._waiting import waiting
 from .formats.record import Record
 
 TYPE_CHECKING = False
@@ -136,7 +138,7 @@ class Loop:
                 trees = [self.inliner.write(fn, body, tree, (self.record,), False) for tree in body.fields.values()]
             self.form = {name: self.keep(tree, role) for name, tree in zip(body.fields, trees)}
             return
-        self.form = self.keep(self.call(fn, refused=UNAWAITED), role)
+        self.form = self.keep_call(fn, self.call(fn, refused=UNAWAITED), role)
         self.drop(f'if {self.form} is not None:')
 
     def drop(self, line: str, role: str = '') -> None:
@@ -149,6 +151,20 @@ class Loop:
         self.made += 1
         self.add(f'w{self.made} = {value}', role)
         return f'w{self.made}'
+
+    def keep_call(self, fn: Any, value: str, role: str) -> str:
+        """Like `keep`, for a call of `fn` that is repeated while it raises `Unavailable`. An inlined one cannot."""
+        if self.inlined(fn, ()):
+            return self.keep(value, role)
+        self.enter('while True:')
+        self.enter('try:')
+        name = self.keep(value, role)
+        self.add('break')
+        self.leave()
+        self.add(f'except {self.bind(Unavailable)} as outage:')
+        self.add(f'    {self.bind(waiting.pause)}({role!r}, outage)')
+        self.leave()
+        return name
 
     def give(self, fields: dict[str, str], has_readers: bool) -> None:
         """A result, which goes through the steps behind."""

@@ -58,7 +58,8 @@ class Filter(Step):
     keeps_records = True
 
     def write(self, loop: Loop) -> None:
-        loop.drop(f'if {loop.test(self.fn)}:', self.name)
+        test = loop.inlined(self.fn, ()) or loop.keep_call(self.fn, loop.test(self.fn), self.name)
+        loop.drop(f'if {test}:', self.name)
 
 
 class Transform(Step):

@@ -32,6 +32,8 @@ KIND_OF_SCHEME = {
     'postgres': 'postgres',
     'postgresql': 'postgres',
     'sqlite': 'sqlite',
+    'files': 'files',
+    'files+s3': 'objects',
     'python': 'python',
 }
 
@@ -83,6 +85,19 @@ BUILT_IN: dict[str, dict[str, object]] = {
         'isRepeatable': True,
         'canFollow': False,
         'isLocal': True,
+    },
+    'files': {
+        'holds': 'rows',
+        'types': 'enforced',
+        'changes': 'events',
+        'isRepeatable': True,
+        'isLocal': True,
+    },
+    'objects': {
+        'holds': 'rows',
+        'types': 'enforced',
+        'changes': 'events',
+        'isRepeatable': True,
     },
     'python': {
         'holds': 'calls',

@@ -1,6 +1,7 @@
 /** Every connector to an external system. A new one needs its folder, a line here and a manual page. */
 
 import type { Connector } from './connector.ts';
+import { fileTableConnector, objectTableConnector } from './file-tables/file-table-connectors.ts';
 import { httpConnector } from './http/http-connector.ts';
 import { kafkaConnector } from './kafka/kafka-connector.ts';
 import { folderConnector } from './parts/folder-connector.ts';
@@ -17,4 +18,6 @@ export const connectors: readonly Connector[] = [
   sqliteConnector,
   functionConnector,
   folderConnector,
+  fileTableConnector,
+  objectTableConnector,
 ];

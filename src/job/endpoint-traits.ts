@@ -90,6 +90,12 @@ export interface BuiltIn {
 }
 
 const FILES = { holds: 'files', isRepeatable: true } as const;
+const FILE_TABLE = {
+  holds: 'rows',
+  types: 'enforced',
+  changes: 'events',
+  isRepeatable: true,
+} as const;
 
 /** By the `kind` of each connector. `file` stands for whatever has none. */
 export const BUILT_IN = {
@@ -141,6 +147,8 @@ export const BUILT_IN = {
       isLocal: true,
     },
   },
+  files: { schemes: ['files'], traits: { ...FILE_TABLE, isLocal: true } },
+  objects: { schemes: ['files+s3'], traits: FILE_TABLE },
   python: { schemes: ['python'], traits: { holds: 'calls' } },
 } as const satisfies Record<string, BuiltIn>;
 

@@ -461,6 +461,8 @@ export {
   type ScannedTable,
   type StagePart,
   stepsOfFile,
+  hasTableSteps,
+  TABLE_STEP,
 } from './stage-part.ts';
 export { checkStorable } from './storable-spec.ts';
 export { decodeJobSpec } from './stored-schema.ts';

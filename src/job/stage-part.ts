@@ -171,3 +171,10 @@ export function stepsOfFile(
 ): PartStep[] {
   return stages.flatMap(({ part }) => (part?.of === of ? (part.details ?? []) : []));
 }
+
+/** The kind of the step at which a table of a Python file begins. It keeps the results of later steps current. */
+export const TABLE_STEP = 'table';
+
+export function hasTableSteps(part: StagePart | undefined): boolean {
+  return part?.details?.some(({ kind }) => kind === TABLE_STEP) === true;
+}

@@ -302,6 +302,8 @@ export interface OperatorPoolOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Gets the reason while a step waits out an outage, and null afterwards. */
+  readonly waitsFor?: (reason: Fault | null) => void;
   readonly onEvent?: (event: OperatorEvent) => void;
 }
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..graph.aggregate import Aggregate
 from ..graph.keyed import Process, Unique
 from .options import checks_options
-from .steps import MappingSteps
+from .steps import MappingSteps, with_records
 
 # `overload` is replaced at run time, because importing `typing` would slow down every start.
 # ruff: noqa: F811
@@ -40,7 +40,7 @@ class KeyedSteps(MappingSteps):
         """Add a step, and return an alias of this stream."""
         alias = self._new_alias()
         alias._links = self._links
-        alias._alias = self._add(name, make, alias)
+        alias._alias = self._add(name, lambda before: make(with_records(before)), alias)
         return alias
 
     @overload

@@ -204,6 +204,9 @@ def query_node(
             node: Node = quoted
         else:
             node, frame_types = _passed_table(table, tables)
+            if node.is_table:
+                node = _changes_of(node, key)
+                is_changes = True
         written_types = {**_parsed(frame_types, problems=[]), **_parsed(options.get('types', {}), problems)}
         declared = {**not_overridden(table, written_types, shared_types), **own_types.get(table, {})}
         return TableInput(table, node, declared, key, CHANGES if is_changes else ROWS)
@@ -343,8 +346,21 @@ def _passed_table(table: str, streams: Mapping[str, Any]) -> tuple[Node, dict[st
         from .frame_tables import frame_table
 
         return frame_table(table, stream)
-    node = node_of(stream, f'the table {table}')
-    return (node.inputs[0] if node.is_hidden and node.kind == 'transform' else node), {}
+    node = stream._node_or_table if isinstance(stream, Stream) else node_of(stream, f'the table {table}')
+    return _unparsed(node), {}
+
+
+def _unparsed(node: Node) -> Node:
+    return node.inputs[0] if node.is_hidden and node.kind == 'transform' else node
+
+
+def _changes_of(table: Node, key: Sequence[str]) -> Node:
+    """Without steps, a query reads the source of a table itself, which declares the types and the key."""
+    from ..graph.tables import TableOutput, TableRows, attached
+
+    if isinstance(table, TableRows) and table.key:
+        return _unparsed(table.inputs[0])
+    return attached(TableOutput(table, 'changes', key))
 
 
 def _settle_form(table: TableInput) -> None:

@@ -52,7 +52,7 @@ class Results(KeyedSteps):
         """
         caller = sys._getframe(_CALLER)
         if not is_skipped(caller):
-            sink = Sink(self._end(), None if output == '-' else output, {})
+            sink = Sink(self._end(may_follow=True), None if output == '-' else output, {})
             start_stream(caller, sink, files, checked_limit(max_dead_letters))
 
     @checks_options
@@ -247,9 +247,18 @@ class Results(KeyedSteps):
         note_collected(graph)
         return graph
 
-    def _end(self) -> Node:
+    def _end(self, may_follow: bool = False) -> Node:
         """The last step, also in a cell that runs again and so is in the middle of the stream."""
         self._note_use(reads=True)
         if self._alias is not None:
             self._alias.use()
-        return self._head.node
+        return written(self._head.node, may_follow)
+
+
+def written(node: Node, may_follow: bool = False) -> Node:
+    """What a sink without a key reads. Of a table, that is its final rows, or its changes if the run never ends."""
+    if not node.is_table:
+        return node
+    from ..graph.tables import TableOutput, is_followed
+
+    return TableOutput(node, 'changes' if may_follow and is_followed(node) else 'rows')

@@ -31,6 +31,15 @@ else:
         return fn
 
 
+def with_records(node: Node) -> Node:
+    """The node, or the final rows of a table, for a step that cannot take back a record."""
+    if not node.is_table:
+        return node
+    from ..graph.tables import final_rows
+
+    return final_rows(node, 'pass it to rainstorm.sql(), write it with to(url, key=...), or read its changes()')
+
+
 class MappingSteps:
     """The base of `KeyedSteps`, and so of `Stream`."""
 
@@ -42,6 +51,10 @@ class MappingSteps:
     @property
     def _node(self) -> Node:
         """The last step, for a use of this stream's records."""
+        return with_records(self._node_or_table)
+
+    @property
+    def _node_or_table(self) -> Node:
         self._note_use(reads=True)
         return self._last_step()
 
@@ -81,7 +94,8 @@ class MappingSteps:
 
     def _decorator(self, method: str, fn: Any, make: Callable[[Node, Any], Node], name: str | None = None) -> Any:
         def add(fn: Any) -> Any:
-            self._add(name or fn, lambda before: make(before, fn))
+            takes_table = method in ('filter', 'transform', 'batch')
+            self._add(name or fn, lambda before: make(before if takes_table else with_records(before), fn))
             explain_chaining(fn, type(self))
             return fn
 
@@ -99,7 +113,7 @@ class MappingSteps:
     def _new_alias(self) -> Stream:
         raise NotImplementedError
 
-    def _mapping(self, kind: str, fn: Any, stateful: bool, size: int | None, *call_options: Any) -> Any:
+    def _mapping(self, kind: str, fn: Any, stateful: bool, size: int | None, *call_options: Any, **options: Any) -> Any:
         def step(fn: Any) -> Step:
             if is_async(fn) or any(option is not None for option in call_options):
                 return Calls(kind, fn, stateful, size, *call_options)
@@ -107,7 +121,24 @@ class MappingSteps:
                 return (Spread if Inspection(fn).flags & GENERATOR else Transform)(fn, stateful)
             return Batch(fn, size, stateful) if kind == 'batch' else Filter(fn, stateful)
 
-        return self._decorator(kind, fn, lambda before, fn: Map(before, step(fn)))
+        return self._map(kind, fn, step, **options)
+
+    def _map(self, kind: str, fn: Any, step: Callable[[Any], Step], **options: Any) -> Any:
+        """`options` are those of `RowOptions`."""
+        if (table := options.get('table')) is not None:
+            if not isinstance(table, MappingSteps):
+                raise TypeError(f'table= needs the result of rainstorm.table() or rainstorm.files(), not {table!r}')
+            options['table'] = table._node_or_table
+        given = {name: value for name, value in options.items() if value is not None}
+
+        def make(before: Node, fn: Any) -> Node:
+            if not (given or before.is_table):
+                return Map(before, step(fn))
+            from .row_steps import RowOptions
+
+            return RowOptions(**given).node(before, fn, step)
+
+        return self._decorator(kind, fn, make)
 
     @overload
     def filter(
@@ -119,6 +150,8 @@ class MappingSteps:
         timeout: Duration | None = None,
         retries: int | None = None,
         rate: float | None = None,
+        setup: Callable[[], Any] | None = None,
+        table: Stream | None = None,
     ) -> Function: ...
     @overload
     def filter(
@@ -129,6 +162,8 @@ class MappingSteps:
         timeout: Duration | None = None,
         retries: int | None = None,
         rate: float | None = None,
+        setup: Callable[[], Any] | None = None,
+        table: Stream | None = None,
     ) -> Callable[[Function], Function]: ...
 
     @checks_options
@@ -141,6 +176,8 @@ class MappingSteps:
         timeout: Duration | None = None,
         retries: int | None = None,
         rate: float | None = None,
+        setup: Callable[[], Any] | None = None,
+        table: Stream | None = None,
     ) -> Any:
         """Keep the records for which the function returns a true value.
 
@@ -149,6 +186,7 @@ class MappingSteps:
             stateful: True if the function keeps its own state, such as a set of ids. The job then runs in one process
                 and recovers that state by replaying its input.
             concurrency, timeout, retries, rate: For slow calls; see `transform`.
+            setup, table: For further arguments of the function; see `transform`.
 
         Returns:
             The function, unchanged; with a lambda, this stream.
@@ -162,7 +200,8 @@ class MappingSteps:
             >>> logs.test('INFO up', 'ERROR down')
             ['ERROR down']
         """
-        return self._mapping('filter', fn, stateful, None, concurrency, timeout, retries, rate)
+        options = {'setup': setup, 'table': table}
+        return self._mapping('filter', fn, stateful, None, concurrency, timeout, retries, rate, **options)
 
     @overload
     def transform(
@@ -174,6 +213,12 @@ class MappingSteps:
         timeout: Duration | None = None,
         retries: int | None = None,
         rate: float | None = None,
+        setup: Callable[[], Any] | None = None,
+        table: Stream | None = None,
+        cache: str | None = None,
+        cache_ttl: Duration | None = None,
+        version: int | None = None,
+        was: str | None = None,
     ) -> Function: ...
     @overload
     def transform(
@@ -184,6 +229,12 @@ class MappingSteps:
         timeout: Duration | None = None,
         retries: int | None = None,
         rate: float | None = None,
+        setup: Callable[[], Any] | None = None,
+        table: Stream | None = None,
+        cache: str | None = None,
+        cache_ttl: Duration | None = None,
+        version: int | None = None,
+        was: str | None = None,
     ) -> Callable[[Function], Function]: ...
 
     @checks_options
@@ -196,6 +247,12 @@ class MappingSteps:
         timeout: Duration | None = None,
         retries: int | None = None,
         rate: float | None = None,
+        setup: Callable[[], Any] | None = None,
+        table: Stream | None = None,
+        cache: str | None = None,
+        cache_ttl: Duration | None = None,
+        version: int | None = None,
+        was: str | None = None,
     ) -> Any:
         """Map each record to a new one. Return None to drop it, or yield to emit several.
 
@@ -207,6 +264,15 @@ class MappingSteps:
             timeout: How long one such call may take; 30 seconds by default.
             retries: How often a call that fails or times out is repeated, after a growing pause.
             rate: The most calls to start per second.
+            setup: Called once in each process, before the first call, as to load a model. What it returns is the next
+                argument of `fn`, and is not checked for state.
+            table: A small table, such as one of rules. Its current rows are the last argument of `fn`, as a tuple.
+                Records wait until it has been read once.
+            cache: A field. `fn` must return its record with further fields, which are stored by the value of that
+                field. A later record with the same value gets them without a call.
+            cache_ttl: How long to keep a value that no record or row uses; 7 days by default.
+            version: Raise it from 1 to discard the cached results, and to compute a table's results again.
+            was: With `cache`, the step's earlier name, whose cache it takes over.
 
         Returns:
             The function, unchanged; with a lambda, this stream.
@@ -220,7 +286,8 @@ class MappingSteps:
             >>> text.test('to be')
             ['to', 'be']
         """
-        return self._mapping('transform', fn, stateful, None, concurrency, timeout, retries, rate)
+        options = dict(setup=setup, table=table, cache=cache, cache_ttl=cache_ttl, version=version, was=was)
+        return self._mapping('transform', fn, stateful, None, concurrency, timeout, retries, rate, **options)
 
     @overload
     def batch(
@@ -235,6 +302,12 @@ class MappingSteps:
         timeout: Duration | None = None,
         retries: int | None = None,
         rate: float | None = None,
+        setup: Callable[[], Any] | None = None,
+        table: Stream | None = None,
+        cache: str | None = None,
+        cache_ttl: Duration | None = None,
+        version: int | None = None,
+        was: str | None = None,
     ) -> Function: ...
     @overload
     def batch(
@@ -248,6 +321,12 @@ class MappingSteps:
         timeout: Duration | None = None,
         retries: int | None = None,
         rate: float | None = None,
+        setup: Callable[[], Any] | None = None,
+        table: Stream | None = None,
+        cache: str | None = None,
+        cache_ttl: Duration | None = None,
+        version: int | None = None,
+        was: str | None = None,
     ) -> Callable[[Function], Function]: ...
 
     @checks_options
@@ -263,12 +342,19 @@ class MappingSteps:
         timeout: Duration | None = None,
         retries: int | None = None,
         rate: float | None = None,
+        setup: Callable[[], Any] | None = None,
+        table: Stream | None = None,
+        cache: str | None = None,
+        cache_ttl: Duration | None = None,
+        version: int | None = None,
+        was: str | None = None,
     ) -> Any:
         """Map a list of records to a list of results: for NumPy, models and bulk lookups.
 
         Batch sizes vary; do not rely on where a batch ends. If the function raises, it is called again on smaller
         lists to find the bad record. It may reorder and filter the records. Before a step that needs event time,
         return the records themselves or keep their time field; otherwise it is called once for each event time.
+        Over a table or with `cache`, return one result for each record, in the same order, and None to drop one.
 
         Args:
             fn: Called as `fn(records)`.
@@ -276,6 +362,7 @@ class MappingSteps:
             types: With `frame`, columns that always exist and the types that they are parsed as: `{'zip': str}`.
             size: The largest number of records in a list; 100 by default if calls overlap.
             concurrency, timeout, retries, rate: For slow calls; see `transform`.
+            setup, table, cache, cache_ttl, version, was: As for `transform`.
             stateful: True if the function keeps its own state; see `filter`.
 
         Returns:
@@ -290,12 +377,11 @@ class MappingSteps:
             >>> names.test('Oslo', 'Paris')
             [4, 5]
         """
+        options = dict(setup=setup, table=table, cache=cache, cache_ttl=cache_ttl, version=version, was=was)
         if frame is not None:
             if (concurrency, timeout, retries, rate) != (None,) * 4:
                 raise TypeError('frame= cannot be combined with concurrency=, timeout=, retries= or rate=')
-            return self._decorator(
-                'batch', fn, lambda before, fn: Map(before, FrameBatch(fn, size, stateful, frame, types))
-            )
+            return self._map('batch', fn, lambda fn: FrameBatch(fn, size, stateful, frame, types), **options)
         if types is not None:
             raise TypeError('types= applies only to a step with frame=')
-        return self._mapping('batch', fn, stateful, size, concurrency, timeout, retries, rate)
+        return self._mapping('batch', fn, stateful, size, concurrency, timeout, retries, rate, **options)

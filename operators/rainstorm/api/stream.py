@@ -11,7 +11,7 @@ from .advice import method_remedy
 from .aliases import Head
 from .arguments import names_in
 from .options import checks_options
-from .results import Results
+from .results import Results, written
 from .running import declare
 from .uncaught import add_hook, wrong_call
 
@@ -158,7 +158,30 @@ class Stream(Results):
             >>> words.test('hi'), loud.test('hi')
             (['hi'], ['HI'])
         """
-        return _stream_at(Head(self._node, self._head.timed))
+        return _stream_at(Head(self._node_or_table, self._head.timed))
+
+    @checks_options
+    def changes(self, key: str | Sequence[str] | None = None) -> Stream:
+        """Return a new stream with the changes of this table, as dictionaries with `op`, `before` and `after`.
+
+        Args:
+            key: The fields that identify a row. Without them, a row that changes is deleted and inserted.
+
+        Returns:
+            The stream of changes.
+
+        Example:
+            >>> import rainstorm
+            >>> users = rainstorm.table('postgres://app@localhost/shop/users', key='id')
+            >>> users.changes().test({'id': 1})
+            [{'op': 'insert', 'before': None, 'after': {'id': 1}}]
+        """
+        from ..graph.tables import TableOutput
+
+        table = self._node_or_table
+        if not table.is_table:
+            raise TypeError('changes() applies to the result of rainstorm.table() or rainstorm.files()')
+        return Stream(TableOutput(table, 'changes', names_in('key=', key or ())))
 
     @checks_options
     def join(
@@ -247,6 +270,7 @@ class Stream(Results):
             columns: The fields to write as columns, in this order.
             keep: 'last' keeps only the newest result of each key, and lets steps return `rainstorm.Delete(key)`.
             key: The fields that identify a result for `keep='last'`. By default, those of the last aggregate.
+                For a table, it makes the sink hold exactly the current rows.
             types: For Parquet or a new PostgreSQL table, the types of columns, as in `{'price': 'decimal(9,2)'}`.
             spreadsheet: For CSV, True escapes cells that a spreadsheet would run as formulas, and False keeps them.
                 By default, their rows are dead letters.
@@ -289,8 +313,15 @@ class Stream(Results):
             from .text_options import text_options
 
             options.update(text_options(header, delimiter, compression))
-        node = self._node
-        if apply:
+        node = self._node_or_table
+        takes_upserts = node.is_table and bool(key or apply or keep == 'last') and not callable(path)
+        if takes_upserts:
+            from ..graph.tables import upserts_of
+
+            node = upserts_of(node, options)
+        elif node.is_table:
+            node = self._node
+        elif apply:
             from ..graph.mirrors import mirrored_input, query_before
 
             if keep == 'all':
@@ -303,7 +334,7 @@ class Stream(Results):
         if callable(path):
             if options or again not in (None, 'append'):
                 raise TypeError("to(function) takes only typed=, every= and again='append'")
-            sink = Sink(self._node, _function_url(path, again, typed, every), {})
+            sink = Sink(node, _function_url(path, again, typed, every), {})
             sink.function, sink.is_typed = path, bool(typed)
         elif typed or every is not None:
             raise TypeError('typed= and every= apply to a function; a table or a Parquet file gets the types anyway')
@@ -311,6 +342,7 @@ class Stream(Results):
             raise TypeError('again= applies to a function; a file is replaced, and a folder or URL takes ?again=append')
         else:
             sink = Sink(node, path, options)
+            sink.takes_upserts = takes_upserts
         sink.attach()
         declare(sink)
         return self
@@ -331,7 +363,7 @@ class Stream(Results):
         """What Jupyter displays: the graph and the first results."""
         from .display import html_of
 
-        return html_of(Graph([Sink(self._head.node, None, {})]))
+        return html_of(Graph([Sink(written(self._head.node), None, {})]))
 
 
 def _stream_at(head: Head) -> Stream:

@@ -4,25 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-
-class ConnectorError(Exception):
-    """A permanent error, such as a wrong password. The job fails with this message, and can be resumed.
-
-    Any other exception does the same, but is shown with its traceback.
-
-    Args:
-        table: For a source with several tables, the URL of the only one that it concerns.
-
-    Example:
-        >>> from rainstorm.connectors import ConnectorError
-        >>> error = ConnectorError('the stream orders does not exist; create it, and run the job again')
-    """
-
-    table: str | None = None
-
-    def __init__(self, *args: object, table: str | None = None) -> None:
-        super().__init__(*args)
-        self.table = table
+from .._errors import ConnectorError as ConnectorError
+from .._errors import Unavailable as Unavailable
 
 
 class ConfigError(ConnectorError):
@@ -31,15 +14,6 @@ class ConfigError(ConnectorError):
     Example:
         >>> from rainstorm.connectors import ConfigError
         >>> error = ConfigError('the URL names no stream; write redis://HOST/STREAM')
-    """
-
-
-class Unavailable(ConnectorError):
-    """The server is down. A new job is refused, and a running job waits for as long as it takes.
-
-    Example:
-        >>> from rainstorm.connectors import Unavailable
-        >>> error = Unavailable('the server is still loading its data')
     """
 
 

@@ -99,6 +99,7 @@ class Graph:
         for node in reachable([*self.nodes, *declared], lambda node: (*node.inputs, *node.readers)):
             # A mirror or a query reads the text of its source, without the step that parses it.
             is_bypassed = node.is_hidden and node.kind == 'transform' and node.inputs[0] in self.consumers
+            is_bypassed |= node.kind == 'table' and any(step in self.consumers for step in self.upstream(node)[:1])
             if node not in self.consumers and not node.readers and not is_bypassed:
                 what = f'the stream {node.label}' if isinstance(node, Source) else f'the output of {node.label}'
                 raise node.error(f'{what} goes nowhere; write it with to(), use it in another stream, or remove it')
@@ -119,6 +120,10 @@ class Graph:
             if sink.path in paths[:place]:
                 raise sink.error(f'two streams are written to {sink.path}; combine them with rainstorm.union()')
         check_reloads(self)
+        for node in self.nodes:
+            if node.kind == 'lookup':
+                later = reachable([node], lambda each: (reader for reader, _ in self.consumers[each]))
+                node.check_readers(later)  # type: ignore[attr-defined]
         self._check_histories()
         self.check_followed([source for source in self.sources if source.follow])
 
@@ -154,6 +159,11 @@ class Graph:
             return found[modules]
 
         markers.use(search)
+
+    @property
+    def has_table(self) -> bool:
+        """Whether Python steps read a table. Only its source knows where its transactions end, so it is one part."""
+        return any(node.is_table for node in self.nodes)
 
     def user_steps(self) -> list[Step]:
         return [step for node in self.nodes for step in node.steps()]

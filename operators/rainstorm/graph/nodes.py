@@ -33,6 +33,8 @@ class Node:
     kind = ''
     is_timed: bool
     is_stateful = False
+    is_table = False  # its output is the groups of a table (`runtime/tables`), which only the next kind of node reads
+    traces_rows = False  # it is one of the nodes of `tables.py`
     handles_late = False  # a query has late() for all records that it counts as late
     is_hidden = False  # the user did not write it, so it has no counts
     keys: Sequence[Key] = ()  # for each input of a keyed step
@@ -172,6 +174,7 @@ class Sink(Node):
     kind = 'sink'
     is_hidden = True
     function: Callable[..., Any] | None = None
+    takes_upserts = False  # a table gives it rows, deletions and the bounds of transactions
     is_typed = False  # the function gets the types of fields
 
     def __init__(self, stream: Node, path: str | os.PathLike[str] | None, options: dict[str, Any]) -> None:

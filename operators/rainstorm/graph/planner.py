@@ -3,7 +3,8 @@
 For example, a source, a filter and a keyed aggregate become two parts: one reads and filters, and one aggregates.
 A *split* is a file or partition of a source.
 
-Without parallelism the whole graph is one part. A query is cut into three (`runtime/query/parts.py`). Otherwise:
+Without parallelism the whole graph is one part, and so is one with a table (`tables.py`).
+A query is cut into three (`runtime/query/parts.py`). Otherwise:
 
 1. Each source starts a part, in which several processes can run the stateless steps that follow it.
 2. Each keyed step starts a part whose tasks share its keys.
@@ -69,6 +70,8 @@ def plan(
     The readers of `relayed_sources` may feed their clocks.
     """
     is_stateful = any(node.is_stateful or node.is_limited for node in graph.nodes)
+    if graph.has_table:
+        return connect(graph, dict.fromkeys(graph.nodes, Part('main', 'serial')))
     if parallel and any(node.kind == 'sql' for node in graph.nodes):
         return cut_query(graph)
     if replicated:
@@ -98,6 +101,8 @@ def prefers_replicas(graph: Graph) -> bool:
 
     gated = last_before_gates(graph).values()
     if not gated or not any(node.is_stateful for node in graph.nodes):
+        return False
+    if any(node.traces_rows for node in graph.nodes):
         return False
     if any((describe_lookup(graph, source) or {}).get('reloadMs') for source in graph.sources):
         return False  # such a job does not just read its files to their end

@@ -49,6 +49,8 @@ def routes_of(node: Node) -> list[Route]:
 
 
 def _keeps_files(node: Node) -> bool:
+    if node.is_table:
+        return False
     return node.kind != 'aggregate' or getattr(node, 'is_running', False) and not getattr(node, 'size', 0)
 
 
@@ -74,6 +76,6 @@ def depends_on_order(nodes: Sequence[Node], consumers: Consumers) -> bool:
         if isinstance(node, Union):
             if any(len(consumers[later]) > 1 for later in nodes[place:]):
                 return True
-        elif node.step.is_stateful if isinstance(node, Map) else node.kind not in ('join', 'late'):
+        elif node.step.is_stateful if isinstance(node, Map) else node.kind not in ('join', 'late', 'transform', 'batch'):
             return True
     return False

@@ -10,6 +10,7 @@ from __future__ import annotations
 from time import monotonic
 
 from .._report import counters
+from .._waiting import waiting
 from .._warnings import take_messages
 from ..runtime.context import Rollback
 from ..variables.watch import CHEAP_CHECK_REFERENCES
@@ -86,6 +87,7 @@ class Answering(StateFrames):
         """Marks the next `records` inputs as done."""
         context = self.context
         self.runner.refresh()
+        waiting.end()
         if self.built.scanner:
             self.built.scanner.send_rows()
         for outlet in self.built.outlets:

@@ -159,6 +159,8 @@ def _obstacle_in_file(graph: Graph, node: Query, binding: Binding) -> str | None
         return 'the columns of its tables are unknown until rows arrive'
     if any(isinstance(step, Timed) and step.history for step in graph.nodes):
         return 'it reads a history'
+    if any(step.traces_rows for step in graph.nodes):
+        return 'its file has steps over a table, or with cache='
     if sum(isinstance(step, Query) for step in graph.nodes) > 1:
         return 'its file has another query'
     after_query = {node, *others}
@@ -231,7 +233,7 @@ def _has_changes_from_steps(graph: Graph, node: Query, binding: Binding, head: H
         step = waiting.pop()
         if isinstance(step, Source) and head['sources'].get(graph.names[step], {}).get('isStage'):
             return True
-        if isinstance(step, (Source, Query)):
+        if isinstance(step, (Source, Query)) or step.is_table:  # a table corrects its own results after an edit
             continue
         if not step.is_hidden and step.kind not in ('timed', 'union', 'late'):
             return True

@@ -72,6 +72,7 @@ def _schema(graph: Graph, node: Query, table: TableInput, sources: Mapping[str, 
     schema = Schema(table.form, any(source.get('follow') for source in upstream))
     origin = table.origin
     if not isinstance(origin, Source):
+        schema.has_old_rows = origin.kind == 'results' and not table.key and table.form == CHANGES
         return schema
     facts = sources.get(graph.names[origin], {})
     traits = traits_in(facts)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from _weakref import ref
+from functools import partial
 
 from .._bytecode import kept_bytecode
 from .._traits import traits_by_kind
+from .._waiting import waiting
 from ..graph.aggregate import Aggregate
 from ..runtime.deadline import DeadlinePause
 from ..runtime.runner import Runner
@@ -25,6 +27,7 @@ from .table_clocks import keep_stored_clocks
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from .._steps import Step
     from ..graph.graph import Graph
     from ..graph.nodes import Sink
     from ..runtime.builder import Builder
@@ -64,7 +67,8 @@ class PartSetup(Answering):
         self._is_scheduled = 'scheduled' in head
         self.context = builder.context
         self.context.returns_results = self.returns_results
-        self.context.unhurried = self.pause
+        self.context.unhurried = waiting.unhurried = self.pause
+        waiting.report = partial(_report_outage, self.connection)
         has_functions = any(query.node.python_functions for query in builder.queries)
         self._has_user_code = not builder.queries or has_functions or bool(graph.user_steps())
         self.store = store = self.context.store
@@ -74,7 +78,7 @@ class PartSetup(Answering):
         formats = self._readers.formats
         self._delimiters = {index: form['delimiter'] for index, form in enumerate(formats) if 'delimiter' in form}
         self.watch = self.context.watch = Watch(fn for node in builder.part.nodes for fn in node.functions())
-        self._guard = StateGuard(graph.user_steps(), self.watch)
+        self._guard = StateGuard(graph.user_steps(), self.watch, _table_steps(graph))
         keeping = {node.label for node in graph.steps if isinstance(node, Aggregate) and node.has_windows}
         self._letters = Letters(self.context, keeping)
         self.runner = Runner(builder)
@@ -91,6 +95,7 @@ class PartSetup(Answering):
         )
         sorts = any(sorter.sorts for sorter in builder.sorters)
         self.context.commits_parts = store.is_logged and bool(builder.queries or builder.histories or sorts)
+        self.context.commits_parts |= store.is_logged and graph.has_table
         self._migration = Migration(self.runner)
 
     def _open_part(self, head: Head) -> Builder:
@@ -151,6 +156,14 @@ class PartSetup(Answering):
                 reports.append(report)
         members: Head = {'edits': reports} if reports else {}
         self.connection.write('checked', b'', **members)
+
+
+def _report_outage(connection: Connection, outage: dict[str, str] | None) -> None:
+    connection.write('waiting', outage=outage)
+
+
+def _table_steps(graph: Graph) -> list[Step] | None:
+    return [step for node in graph.nodes if node.is_table for step in node.steps()] if graph.has_table else None
 
 
 def _has_steps_only_after_queries(graph: Graph) -> bool:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from .._warnings import warn, warning
+from .._errors import UnsupportedError
+from .._warnings import note, warn, warning
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -24,10 +25,16 @@ def _unseen_change(steps: Sequence[Step], watch: Watch) -> str | None:
 
 
 class StateGuard:
-    """Checks for state before each answer to the engine."""
+    """Checks for state before each answer to the engine.
 
-    def __init__(self, steps: Sequence[Step], watch: Watch) -> None:
+    A job with a table cannot recover by replay, since it must withdraw the very results that it has sent. Its
+    `table_steps` may be random, and so may lose their variables. With any other step, such state ends the run.
+    """
+
+    def __init__(self, steps: Sequence[Step], watch: Watch, table_steps: Sequence[Step] | None = None) -> None:
         self._watch = watch
+        self._has_table = table_steps is not None
+        self._may_lose_state = table_steps is not None and len(table_steps) == len(steps)
         self.is_needed = True  # False if the process will not be recovered
         self._state = next((f'the state of {step.name}' for step in steps if step.is_stateful), None)
         self._unseen = _unseen_change(steps, watch) if steps else None
@@ -42,6 +49,13 @@ class StateGuard:
         if self._state is None:
             self._watch.check()
             self._state = self._watch.changed[0].name if self._watch.changed else self._unseen
-            if self._state is not None:
+            if self._state is not None and not self._has_table:
                 warn('undeclared-state', warning('UNDECLARED_STATE', state=self._state))
-        return self._state
+        if self._state is None or not self._has_table:
+            return self._state
+        remedy = 'load a model with setup=, or wrap a cache in rainstorm.unwatched()'
+        if not self._may_lose_state:
+            raise UnsupportedError(f'a job with a table cannot recover {self._state}; use process(), or {remedy}')
+        note('table-state', f'a step changes {self._state}, which starts afresh after a restart; {remedy}')
+        self.is_needed = False
+        return None

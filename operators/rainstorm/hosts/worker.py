@@ -212,7 +212,7 @@ class Worker(PartSetup):
 
     def _settle(self, is_whole: bool, is_closing: bool = False, flushes: bool = True) -> None:
         is_sorting = any(sorter.has_portion or (is_closing and sorter.sorts) for sorter in self.built.sorters)
-        if self.built.queries or self.built.histories or is_sorting:
+        if self.built.queries or self.built.histories or is_sorting or self.built.row_steps:
             with self.pause:  # a flush takes as long as DuckDB needs
                 if is_closing and self._is_scheduled:
                     settle(self.runner, self._guard, lambda _: False, is_closing=False)

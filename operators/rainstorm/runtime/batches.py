@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from functools import partial
 
+from .._errors import Unavailable
 from .._report import counters
+from .._waiting import waiting
 from ..variables.watch import CHEAP_CHECK_REFERENCES
 from .attribution import Attribution, Call, UnknownTimesError
 from .context import RetryUnsafeError
@@ -21,7 +23,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from .._steps import Batch
-    from ..graph.nodes import Map
+    from ..graph.nodes import Node
     from ..variables.snapshot import Snapshot
     from ..variables.watch import Variable, Watch
     from .chunk import Chunk
@@ -33,7 +35,7 @@ SAVED_REFERENCES_MAX = 100_000
 
 
 class Batches(Operator):
-    def __init__(self, context: Context, node: Map, step: Batch, watch: Watch) -> None:
+    def __init__(self, context: Context, node: Node, step: Batch, watch: Watch) -> None:
         super().__init__(context, node)
         self.step = step
         context.chunk_records = None
@@ -49,9 +51,8 @@ class Batches(Operator):
 
     def push(self, side: int, chunk: Chunk) -> None:
         self.protect(chunk)
-        failed: list[Failed] = []
-        self._run(chunk, failed)
-        records, output = self._records, self._attribution.output(chunk, self._calls)
+        calls, failed = self.run(chunk)
+        records, output = self._records, self._attribution.output(chunk, calls)
         failed.sort(key=lambda one: one[0])
         if failed:
             kept = self.report(chunk, failed, {0: self.step.name}, None if chunk.times is not None else output)
@@ -78,7 +79,9 @@ class Batches(Operator):
     def _results_of(self, records: list[Any]) -> list[Any]:
         return list(self.step.fn(records) or ())
 
-    def _run(self, chunk: Chunk, failed: list[Failed]) -> None:
+    def run(self, chunk: Chunk) -> tuple[list[Call], list[Failed]]:
+        """The calls that have succeeded, in the order of their records, and the records that have failed alone."""
+        failed: list[Failed] = []
         self._records, self._calls = chunk.values, []
         ranges = self.ranges_of(chunk, failed)[::-1]
         watch = self._watch
@@ -103,18 +106,24 @@ class Batches(Operator):
                 self.context.beats += 1
             except Exception as error:
                 unrestored = self._roll_back(saved)
-                if inputs is None:
+                if inputs is None and not isinstance(error, Unavailable):
                     failed.append((start, error, self._records[start]))
+                    self.stop_if_fatal(chunk, failed[-1], self.step.name)
                     continue
-                if inputs.has_changed() and not inputs.restore():
+                if inputs is not None and inputs.has_changed() and not inputs.restore():
                     unrestored = 'its records'
                 if unrestored:
                     raise self._unrepeatable(error, unrestored) from error
                 counters.clear()
                 counters.update(counted)
+                if isinstance(error, Unavailable):
+                    waiting.pause(self.step.name, error)
+                    ranges.append((start, end))
+                    continue
                 middle = _middle(chunk, start, end)
                 ranges += [(middle, end), (start, middle)]
         self._check()
+        return self._calls, failed
 
     def untraced(self, origins: Sequence[int], output: Chunk) -> set[int]:
         traced, found, first = output.origins or (), set[int](), 0

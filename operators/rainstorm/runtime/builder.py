@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from .query.step import QueryOperator
     from .relayed_clock import RelayedClock
     from .reloaded_join import ReloadedJoin, TableVersions
+    from .tables.operators import TableOperators
     from .waypoints import Waypoint
 
 
@@ -64,6 +65,7 @@ class Builder(PartEdges):
         self.tables: list[TableVersions] = []
         self.transactions: list[Transactions] = []
         self.queries: list[QueryOperator] = []
+        self.row_steps: TableOperators | None = None  # if the part has a table or a cached step
         self.scanner: Scanner | None = None  # the only query of a scanning part
         self.generations: dict[str, ReloadedJoin] = {}  # by the edge on which they learn of a new generation
         self.has_sections = len(part.outputs) > 1 or isinstance(part.outputs[0], Part)
@@ -248,6 +250,11 @@ class Builder(PartEdges):
         context = self.context
         if isinstance(node, Sink):
             return self._sink_of(node)
+        if node.traces_rows:
+            from .tables.operators import TableOperators
+
+            self.row_steps = self.row_steps or TableOperators(context)
+            return self.row_steps.make(node, self.queries)
         if isinstance(node, Map) and isinstance(node.step, Batch):
             return self._batches(node, node.step)
         if isinstance(node, Map) and isinstance(node.step, Calls):
@@ -298,6 +305,8 @@ class Builder(PartEdges):
 
     def _sink_of(self, node: Sink) -> Operator:
         sink = self._sink(node)
+        if node.takes_upserts:
+            return sink
         terms = self.context.transactions.get(self.graph.names[node])
         is_mirror = node.options.get('apply')
         if node.options.get('ofQuery') and isinstance(sink, LineSink):

@@ -13,6 +13,9 @@ from queue import SimpleQueue
 from threading import Thread
 from time import monotonic
 
+from .._errors import Unavailable, UnsupportedError
+from .._waiting import waiting
+from ..graph.supplied import Supplied
 from .attribution import Attribution, Call, UnknownTimesError
 from .chunk import ALONE, SCATTERED, TOGETHER
 from .operator import Operator, copy_record
@@ -23,7 +26,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ..graph.calls import Calls
-    from ..graph.nodes import Map
+    from ..graph.nodes import Node
     from .chunk import Chunk
     from .context import Context
     from .operator import Failed
@@ -84,11 +87,12 @@ class _Exit(Exception):
 
 
 class CallsOperator(Operator):
-    def __init__(self, context: Context, node: Map, step: Calls) -> None:
+    def __init__(self, context: Context, node: Node, step: Calls) -> None:
         super().__init__(context, node)
         self.step = step
         self._threads = _Threads()
         self._next_start = 0.0
+        self._resume_at = 0.0  # after an outage
         self._attribution = Attribution(self)
         context.chunk_records = None
         calls = ROUNDS * step.concurrency if step.concurrency > 1 else 1
@@ -96,11 +100,8 @@ class CallsOperator(Operator):
 
     def push(self, side: int, chunk: Chunk) -> None:
         self.protect(chunk)
-        records, size = list(chunk.values), self.step.size
-        calls: list[Call] = []
-        failed: list[Failed] = []
-        self._wait(self._run_all(chunk, records, calls, failed))
-        calls.sort(key=lambda call: call.start)
+        size = self.step.size
+        calls, failed = self.run(chunk)
         if size > 1:
             output = self._attribution.output(chunk, calls, SCATTERED)
         else:
@@ -112,8 +113,18 @@ class CallsOperator(Operator):
             failed.sort(key=lambda one: one[0])
             kept = self.report(chunk, failed, {0: self.step.name}, output if size == 1 else None)
             output = output if kept is None else output.select(kept)
-        self.count(self.node, len(records), len(output.values))
+        self.count(self.node, len(chunk.values), len(output.values))
         self.emit(output)
+
+    def run(self, chunk: Chunk) -> tuple[list[Call], list[Failed]]:
+        """The calls that have succeeded, in the order of their records, and the records that have failed alone."""
+        if isinstance(self.step.fn, Supplied):
+            self.step.fn.prepare()  # outside the timeout of a call
+        calls: list[Call] = []
+        failed: list[Failed] = []
+        self._wait(self._run_all(chunk, list(chunk.values), calls, failed))
+        calls.sort(key=lambda call: call.start)
+        return calls, failed
 
     def _wait(self, work: Any) -> None:
         try:
@@ -143,6 +154,7 @@ class CallsOperator(Operator):
             except Exception as error:
                 if end - start == 1:
                     failed.append((start, error, records[start]))
+                    self._stop_if_fatal(chunk, failed[-1])
                     return
                 if isinstance(error, UnknownTimesError) and self.step.is_stateful:
                     raise _Exit(self._attribution.unrepeatable('its state')) from None
@@ -160,7 +172,16 @@ class CallsOperator(Operator):
             ended, slots = await asyncio.wait(slots, timeout=HEARTBEAT_SECONDS, return_when=asyncio.FIRST_EXCEPTION)
             self.context.beats += 1
             for task in ended:
+                if task.exception() is not None:
+                    for other in slots:
+                        other.cancel()
                 task.result()
+
+    def _stop_if_fatal(self, chunk: Chunk, failed: Failed) -> None:
+        try:
+            self.stop_if_fatal(chunk, failed, self.step.name)
+        except UnsupportedError as error:
+            raise _Exit(error) from None
 
     async def _attempts(self, records: Sequence[Any]) -> tuple[Sequence[Any], list[Any]]:
         """What the last attempt was given, and its results."""
@@ -180,6 +201,10 @@ class CallsOperator(Operator):
                 return given, call.result()
             except _Exit:
                 raise
+            except Unavailable as error:
+                pause = waiting.begin_pause(step.name, error)
+                self._resume_at = max(self._resume_at, monotonic() + pause)
+                continue
             except Exception:
                 if attempt == step.retries:
                     raise
@@ -187,7 +212,9 @@ class CallsOperator(Operator):
             attempt += 1
 
     async def _await_turn(self) -> None:
-        """Calls start evenly spaced, retries included."""
+        """Calls start evenly spaced, retries included. None starts during the pause of an outage."""
+        while (pause := self._resume_at - monotonic()) > 0:
+            await asyncio.sleep(pause)
         if self.step.rate:
             now = monotonic()
             start = max(now, self._next_start)

@@ -96,6 +96,7 @@ class Context:
         self.graph = graph
         self.inputs = inputs
         self.failed = failed
+        self.check: Callable[[Failure], None] = lambda failure: None  # raises if a failure must end the run
         self.store = Store(is_logged)
         self.is_counted = is_counted
         self.is_short = is_short  # the input is small and complete, so windows can wait for its end

@@ -149,7 +149,8 @@ class Mapping(Operator):
             loop.count()
         if self.spread is not None:
             name = self.spread.name
-            loop.add(f'found = [*{loop.call(self.spread.fn, refused=UNAWAITED)}]', name)
+            yielded = f'[*{loop.call(self.spread.fn, refused=UNAWAITED)}]'
+            loop.add(f'found = {loop.keep_call(self.spread.fn, yielded, name)}')
             loop.enter('if len(found) > 1:')
             loop.add(f'if found[0] is found[-1]: {loop.bind(refuse_same)}(found[0])', name)
             loop.add(f'{loop.bind(self.context)}.is_unmatched = True')

@@ -58,6 +58,8 @@ class Notices:
     def _deliver_transaction(self, index: int, notice: dict[str, Any]) -> None:
         for sink in self._built.transactions:
             sink.notify(index, notice)
+        if self._built.row_steps:
+            self._built.row_steps.notify(index, notice)
         for query in self._built.queries:
             query.notify(self._context.inputs[index], notice['transaction'])
         for group in self._groups:

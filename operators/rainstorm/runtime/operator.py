@@ -158,6 +158,10 @@ class Operator:
         failure.retry = self.name, self.side, (record, time, rank, chunk.keys and [chunk.keys[index]], event)
         return failure
 
+    def stop_if_fatal(self, chunk: Chunk, failed: Failed, role: str) -> None:
+        """Raises UnsupportedError if this record cannot become a dead letter, so that no further call is made."""
+        self.context.check(self.failure(chunk, *failed, {0: role}))
+
     def report(
         self, chunk: Chunk, failed: Sequence[Failed], roles: dict[int, str], output: Chunk | None = None
     ) -> Sequence[int] | None:

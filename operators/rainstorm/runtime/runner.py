@@ -12,7 +12,9 @@ from functools import partial
 from operator import length_hint
 
 from .._bytecode import kept_bytecode
+from .._errors import Unavailable, UnsupportedError
 from .._pieces import Piece, SourceValueError
+from .._waiting import waiting
 from .chunk import ALONE, FOREVER, Chunk, SourceChunk
 from .notices import Notices
 from .operator import StatefulOperator
@@ -46,6 +48,7 @@ class Runner:
         context = self.context = builder.context
         self._report = context.failed
         context.failed = self._failed
+        context.check = self._check
         self._taken = 0
         self._followed: dict[str, set[Any]] = {}  # by step, the tables that other processes have changed
         self._piece: Piece | None = None
@@ -167,6 +170,7 @@ class Runner:
             self.context.holders.pop(next(iter(self.context.holders)))()
         for clock in self.built.clocks:
             clock.park()
+        waiting.end()
 
     def _json_parser(self, piece: Piece, source: Source) -> Callable[[str], Any] | None:
         if source.keeps_digits:
@@ -372,12 +376,23 @@ class Runner:
             self._prepare(self.context.input)
             self.context.is_retried = False
             sorter.release()
+        if self.built.row_steps and not is_flushing:
+            self._prepare(self.context.input)
+            self.built.row_steps.refresh()
         for query in self.built.queries:
+            self._settle_tables()
             self._prepare(self.context.input)
             self.context.is_retried = False
             query.settle(None if any(group.hurries(query) for group in self._groups) else has_batch)
             if query.has_parts:  # a later query must not flush a part of these results
                 return
+        self._settle_tables()
+
+    def _settle_tables(self) -> None:
+        if self.built.row_steps:
+            self._prepare(self.context.input)
+            self.context.is_retried = False
+            self.built.row_steps.settle()
 
     def mark_commits(self, is_last: bool = False) -> None:
         """Call this after a whole batch has been settled; see `CommitGroup.mark`."""
@@ -392,9 +407,10 @@ class Runner:
 
     @property
     def has_parts(self) -> bool:
-        """Whether a large flush, a history or sorted input needs further commits."""
+        """Whether a large flush, a history, sorted input or the outdated rows of a table need further commits."""
         has_portion = any(clock.has_portion for clock in self.built.histories)
         has_portion = has_portion or any(sorter.has_portion for sorter in self.built.sorters)
+        has_portion = has_portion or bool(self.built.row_steps and self.built.row_steps.has_portion)
         return has_portion or any(query.has_parts for query in self.built.queries)
 
     def satisfied(self) -> list[int]:
@@ -451,9 +467,18 @@ class Runner:
         position = origin if isinstance(origin, int) and origin >= 0 else max(index, 0)
         return position + self.context.beats
 
-    def _failed(self, failure: Failure) -> None:
+    def _check(self, failure: Failure) -> None:
+        """Raises UnsupportedError if the failure must not become a dead letter."""
+        if isinstance(failure.error, Unavailable):
+            problem = f'a function raised Unavailable ({failure.error}), but only filter, transform and batch can wait'
+            raise UnsupportedError(f'{problem}; move the call to such a step') from failure.error
         for sink in self.built.transactions:
             sink.check(failure, self.built.operators)
+        if self.built.row_steps:
+            self.built.row_steps.check(failure)
+
+    def _failed(self, failure: Failure) -> None:
+        self._check(failure)
         for query in self.built.queries:
             if query.edits and failure.retry and failure.retry[0] == query.name:
                 name, side, saved = failure.retry

@@ -43,6 +43,9 @@ interface ExternalPosition {
   readonly rejected: number;
   readonly letters: readonly RejectedRecord[];
   readonly hasEnded: boolean;
+  /** If the connector's position has both, they are moved here, where the task finds them (`SourcePosition`). */
+  readonly places?: readonly unknown[];
+  readonly isPartial?: boolean;
 }
 
 /** A source that was reachable for so long before an error was idle, not stalled. */
@@ -57,7 +60,8 @@ export function withoutRejections(position: SourcePosition): SourcePosition {
 
 /** The connector's part of a position. */
 export function connectorPosition(position: SourcePosition | null): SourcePosition | null {
-  return (position as ExternalPosition | null)?.at ?? null;
+  const { at = null, places, isPartial } = (position ?? {}) as Partial<ExternalPosition>;
+  return places === undefined ? at : { ...at, places, isPartial };
 }
 
 export class ExternalSource implements Source {
@@ -87,11 +91,14 @@ export class ExternalSource implements Source {
   #delivered: ExternalPosition | null = null;
   /** The connector's position at the start of the job, if this attempt has opened it there. */
   #start: SourcePosition | null = null;
+  /** The places of all positions since the last whole one. A connector is opened again with all of them. */
+  #places: (readonly unknown[])[];
 
   private constructor(bound: BoundSource, task: SourceOptions) {
     const { plan, fs, clock, log, epoch = 0, env = processEnvironment() } = task;
     this.name = bound.endpoint.url;
     this.position = (task.from as ExternalPosition | null) ?? START;
+    this.#places = [this.position.places ?? []];
     this.#bound = bound;
     const warn = async (warning: JobWarning): Promise<void> => {
       await task.warn?.(warning);
@@ -282,8 +289,12 @@ export class ExternalSource implements Source {
   #advance(source: Source, step: SourceStep & { kind: 'records' }): SourceStep {
     const { rejected: letters = [] } = step;
     const { offset, rejected } = this.position;
+    const { places, isPartial, ...at } = source.position as Partial<ExternalPosition>;
+    const mayBePartial = places !== undefined && isPartial !== undefined;
+    if (!isPartial) this.#places = [];
+    if (mayBePartial) this.#places.push(places);
     this.#moveTo({
-      at: source.position,
+      ...(mayBePartial ? { at, places, isPartial } : { at: source.position }),
       offset: offset + step.bytes,
       hasEnded: false,
       rejected: rejected + letters.length,
@@ -378,7 +389,9 @@ export class ExternalSource implements Source {
   #open(signal: AbortSignal): Promise<Source> {
     const { side, context } = this.#bound;
     const isReopened = this.#reopening !== null;
-    const task = { ...this.#task, from: this.position.at, until: null, isReopened };
+    const whole = this.position.places && { places: this.#places.flat(), isPartial: false };
+    const from = connectorPosition({ ...this.position, ...whole });
+    const task = { ...this.#task, from, until: null, isReopened };
     const open = (options: SourceOptions): Promise<Source> =>
       side.open(context(this.#host, signal), options, othersOf(options, this.#host, signal));
     if (!this.#catchesUpInTransaction) return open(task);

@@ -12,8 +12,8 @@ interface Named {
  * The server is down: there is no connection, or it reports that it is starting or stopping. This refuses a
  * submission, and a running job waits for as long as it takes.
  */
-export function unavailable(named: Named, reason: string, cause?: unknown): Fault {
-  return retryable(named, { kind: 'unavailable', reason, pauseMs: 0 }, cause);
+export function unavailable(named: Named, reason: string, cause?: unknown, pauseMs = 0): Fault {
+  return retryable(named, { kind: 'unavailable', reason, pauseMs }, cause);
 }
 
 /**

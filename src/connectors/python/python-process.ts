@@ -26,6 +26,8 @@ const raised = z.object({
   reason: z.string(),
   trace: z.string().default(''),
   newest: z.number().nullish(),
+  /** In seconds. */
+  retryAfter: z.number().nullish(),
   /** The URL of the only table that it concerns. */
   table: z.string().nullish(),
 });
@@ -119,9 +121,11 @@ export class PythonProcess {
     throw failed(this, error.message, error);
   };
 
-  #faultOf({ class: kind, reason, trace, newest, table }: z.output<typeof raised>): Fault {
+  #faultOf(error: z.output<typeof raised>): Fault {
+    const { class: kind, reason, trace, newest, table } = error;
     const named = { url: table ?? this.url };
-    if (kind === 'unavailable') return unavailable(named, reason);
+    if (kind === 'unavailable') 
+      return unavailable(named, reason, undefined, 1000 * (error.retryAfter ?? 0));
     if (kind === 'temporary') return temporary(named, reason);
     if (kind === 'invalid') return invalid(named, reason);
     if (kind === 'failed') return table ? tableFailed(named, reason) : failed(named, reason);

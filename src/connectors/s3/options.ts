@@ -8,7 +8,7 @@ import { duration, partOptions } from '../parts/part-options.ts';
 const S3_URL = /^s3:\/\/([A-Za-z0-9][\w.-]{1,254})(?:\/(.*))?$/s;
 const KEY_BYTES_MAX = 1024;
 
-const connection = {
+export const connectionOptions = {
   endpoint: z
     .string()
     .refine(isEndpoint)
@@ -23,14 +23,14 @@ const connection = {
 };
 
 export const sourceOptions = z.strictObject({
-  ...connection,
+  ...connectionOptions,
   poll: duration.default('5s').describe('a duration such as 30s'),
   /** It may include the parts that earlier runs have written to a sink of the job. */
   readOutput: z.boolean().optional(),
 });
 
 export const sinkOptions = z.strictObject({
-  ...connection,
+  ...connectionOptions,
   ...partOptions('60s'),
   /** Each task of a cluster may write objects of its own. */
   parallel: z.boolean().optional(),
@@ -42,7 +42,7 @@ export const sinkOptions = z.strictObject({
     .describe('the id, alias or ARN of a KMS key'),
 });
 
-export type ConnectionOptions = z.output<z.ZodObject<typeof connection>>;
+export type ConnectionOptions = z.output<z.ZodObject<typeof connectionOptions>>;
 export type S3SourceOptions = z.output<typeof sourceOptions>;
 export type S3SinkOptions = z.output<typeof sinkOptions>;
 

@@ -135,7 +135,7 @@ export async function isEmptyLocalSet(job: Job, source: Source, fs: Files): Prom
  * Matches the output files of a job, and the parts that RainStorm has written to its output
  * folders.
  */
-function outputMatcher(job: Job): (name: string) => boolean {
+export function outputMatcher(job: Job): (name: string) => boolean {
   const sinks = sinkSpecs(job);
   const files = sinks.map((sink) => formatLocation(locateSink({ spec: job, sink })));
   const folders = outputFolders(job);

@@ -23,6 +23,8 @@ export interface MirrorInput {
   readonly sources: readonly number[];
   /** No step in between can change a row. */
   readonly keepsRows: boolean;
+  /** The steps run over a table, which checks the sink's key itself, and needs no old values of it. */
+  readonly isOfTable?: boolean;
 }
 
 /**
@@ -38,6 +40,7 @@ export function resolveMirror(spec: JobSpec, sink: SinkSpec, input: MirrorInput)
   const source = spec.sources[input.sources[0]];
   if (source.file === sink.file) throw refused('it is also the source');
   if (isPipe(sink.file)) throw refused('nothing can be deleted there; write to a file or a URL');
+  if (input.isOfTable) return sink;
   const bound = boundSource({ id: '', spec }, input.sources[0]);
   if (bound?.side.table === undefined) {
     if (sink.keyBy.length === 0) throw refused(`${source.file} has no key; name it with key=`);

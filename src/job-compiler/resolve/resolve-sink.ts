@@ -26,6 +26,7 @@ import {
   type SinkSpec,
   SOURCE_STAGE,
   sinksOf,
+  TABLE_STEP,
   withSinks,
   writtenStage,
 } from '../../job/index.ts';
@@ -183,7 +184,8 @@ function resolveForChanges(
   }
   if (sink.apply !== true) return sink;
   const keepsRows = stream?.steps.every(({ kind }) => kind === 'filter') === true;
-  return resolveMirror(spec, sink, { sources, keepsRows });
+  const isOfTable = stream?.steps.some(({ kind }) => kind === TABLE_STEP) === true;
+  return resolveMirror(spec, sink, { sources, keepsRows, isOfTable });
 }
 
 /**

@@ -39,7 +39,7 @@ const SHOWN_MAX = 200;
 const OPAQUE_INPUT = 'a result of an earlier step';
 
 export function batchProtocol(options: OperatorPoolOptions, preview?: Preview): Protocol {
-  const { command, opening, times, refusesOwnState } = options;
+  const { command, opening, times, refusesOwnState, waitsFor } = options;
   const records = options.records ?? { format: 'lines' };
   const mayKeep = options.keep !== undefined;
   const blame = opening && new CrashBlame(opening);
@@ -92,7 +92,8 @@ export function batchProtocol(options: OperatorPoolOptions, preview?: Preview): 
     start: (process) =>
       startStream(command, { ...process, owner: withSpillCleanup(process.owner, options) }),
     open: (process) => {
-      const shared = { open, isSectioned, blame, refusesOwnState, mayKeep, preview };
+      if (session?.isWaiting) waitsFor?.(null); // that process has died during an outage
+      const shared = { open, isSectioned, blame, refusesOwnState, mayKeep, preview, waitsFor };
       session = new BatchSession(process, shared);
       return session;
     },

@@ -8,7 +8,7 @@
  *
  * `protocol.ts` documents the public members, and `batch-protocol.ts` states the rules B1 to B5.
  */
-import { assert, reasonOf, receivedWarning } from '../../core/index.ts';
+import { assert, type Fault, fault, reasonOf, receivedWarning } from '../../core/index.ts';
 import type { BatchTags } from '../batch-tags.ts';
 import type { Exit } from '../operator-process.ts';
 import type {
@@ -55,6 +55,7 @@ interface SessionOptions {
   /** Whether the process stays for the code after `run()`, if its file has any. */
   readonly mayKeep: boolean;
   readonly preview: Preview | undefined;
+  readonly waitsFor: ((reason: Fault | null) => void) | undefined;
 }
 
 export class BatchSession implements ProtocolSession {
@@ -79,6 +80,7 @@ export class BatchSession implements ProtocolSession {
   #hasOwnState = false;
   hasEnded = false;
   isKept = false;
+  isWaiting = false;
   hasBegun = false;
   rollback: string | undefined;
   answered = 0;
@@ -194,6 +196,9 @@ export class BatchSession implements ProtocolSession {
         this.#isPaused ??= false;
         this.#onResults(message, data);
         return;
+      case 'waiting':
+        this.#showOutage(message.outage);
+        return;
       case 'loaded':
         this.#reportLoaded?.(message.modules);
         return;
@@ -236,6 +241,12 @@ export class BatchSession implements ProtocolSession {
         this.hasEnded = true;
         if (this.#options.mayKeep) this.#keepIf(message.more);
     }
+  }
+
+  #showOutage(outage: { readonly step: string; readonly reason: string } | null): void {
+    this.isWaiting = outage !== null;
+    const parameters = outage && { url: `the step ${outage.step}`, reason: outage.reason };
+    this.#options.waitsFor?.(parameters && fault('CONNECTOR_WAITING', parameters));
   }
 
   /** Keeps the process alive if its file has more code after `run()`, and otherwise lets it exit. */

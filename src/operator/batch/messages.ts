@@ -157,6 +157,11 @@ const alive = z.object({
   records: count,
   paused: z.boolean().optional(),
 });
+/** A step has raised `Unavailable`, and pauses. Null: its calls succeed again. */
+const waiting = z.object({
+  kind: z.literal('waiting'),
+  outage: z.object({ step: text, reason: text }).nullable(),
+});
 /** The process has handled the end of its input. */
 const ended = z.object({
   kind: z.literal('ended'),
@@ -186,6 +191,7 @@ const message = z.discriminatedUnion('kind', [
   }),
   z.object({ kind: z.literal('checked'), edits: z.array(queryEdit).optional() }),
   alive,
+  waiting,
   ended,
 ]);
 

@@ -8,6 +8,7 @@
  */
 import type { SourceRecords } from '../../connectors/index.ts';
 import {
+  hasTableSteps,
   isScanningPart,
   type JobPlan,
   queriesOf,
@@ -29,7 +30,8 @@ export class TransactionMarks {
       const spec = plan.spec.stages[stage - 1];
       const keepsOrder = stageOf(plan, stage).tasks === 1 || isScanningPart(spec.part);
       const hasQuery = queriesOf(plan.spec, spec).length > 0;
-      return keepsOrder && (hasQuery || transactionalOutputs(plan, stage).size > 0);
+      const holdsRows = hasQuery || hasTableSteps(spec.part);
+      return keepsOrder && (holdsRows || transactionalOutputs(plan, stage).size > 0);
     });
     this.#source = source;
     this.#consumers = ports.flatMap(({ toStage }, port) => (stages.includes(toStage) ? port : []));

@@ -76,6 +76,7 @@ function makeOperator(
     clock,
     random,
     logger: log,
+    waitsFor: context.waitsFor,
     onEvent: (event) => {
       diagnostics.operator(event);
       changed();

@@ -61,6 +61,7 @@ class Session:
         if known is not None:
             name = next((name for kind, name in _CLASSES.items() if isinstance(known, kind)), 'failed')
             details = {'newest': getattr(known, 'newest', None), 'table': known.table}
+            details['retryAfter'] = getattr(known, 'retry_after', None)
             return {'class': name, 'reason': self.masked(str(known)), **details}
         trace = error.__traceback__
         while trace is not None and trace.tb_frame.f_code.co_filename.startswith(_PACKAGE):

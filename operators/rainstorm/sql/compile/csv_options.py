@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from ..._file_urls import FILES_OPTIONS
 from ..duckdb.errors import DuckError
 from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, constant_of, function_name
@@ -53,6 +54,12 @@ _USAGE = "write csv('sales.csv', delimiter := ';', header := true, skip := 2, de
 def lines_arguments(call: Tree) -> tuple[str, dict[str, Any]]:
     """The path, and the options by name. Raises ValueError."""
     return _arguments(call, _LINES_OPTIONS, "write lines('app.log', skip := 2, encoding := 'cp1252')")
+
+
+def files_arguments(call: Tree) -> tuple[str, dict[str, Any]]:
+    """The path and the options of `files()`. Raises ValueError."""
+    known = {name: (kind,) for name, (kind, _) in FILES_OPTIONS.items()}
+    return _arguments(call, dict(known), "write files('docs/*.md', max_bytes := 1000000)")
 
 
 def source_options(call: Tree) -> dict[str, Any]:

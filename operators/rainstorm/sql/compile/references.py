@@ -13,6 +13,7 @@ from functools import cached_property
 from typing import Any
 
 from ..._dataclass import dataclass, replace
+from ..._file_urls import files_url
 from ..._time import duration
 from ..duckdb.errors import SqlError, at_place
 from ..duckdb.functions import AGGREGATE_MACROS, AGGREGATES, CLOCK_KEYWORDS, TABLE_FUNCTIONS, VOLATILE
@@ -22,7 +23,14 @@ from ..script.limits import check_size, check_tree
 from ..script.lookups import tables_by_side
 from ..script.script import read_script
 from .clock_calls import clock_calls
-from .csv_options import SOURCE_USAGE, check_date_formats, csv_arguments, lines_arguments, source_options
+from .csv_options import (
+    SOURCE_USAGE,
+    check_date_formats,
+    csv_arguments,
+    files_arguments,
+    lines_arguments,
+    source_options,
+)
 from .duckdb_readers import READER_FORMATS, reader_arguments
 from .history_options import history_options
 from .late_rows import LATE_USAGE, LateView, late_name
@@ -189,6 +197,8 @@ class Query:
             if name in ('csv', 'lines', 'source'):
                 read_call = {'csv': self._csv, 'lines': self._lines, 'source': self._source}[name]
                 return self._input(tree, read_call(tree['function'], tree))
+            if name == 'files':
+                return self._input({**tree, 'alias': tree.get('alias') or name}, self._files(tree['function'], tree))
             if name in READER_FORMATS:
                 return self._input(tree, self._reader(tree['function'], tree))
             if name not in TABLE_FUNCTIONS:
@@ -336,6 +346,8 @@ class Query:
             return replace(self._csv(first, table), source=options)
         if function_name(first) in READER_FORMATS:
             return replace(self._reader(first, table), source=options)
+        if function_name(first) == 'files':
+            return replace(self._files(first, table), source=options)
         if function_name(first) == 'lines':
             return replace(self._lines(first, table), source=options)
         if not isinstance(path := constant_of(first), str):
@@ -348,6 +360,12 @@ class Query:
         except ValueError as error:
             raise self.error(str(error), table) from None
         return Reference(path, is_quoted=True, lines=options)
+
+    def _files(self, call: Tree, table: Tree) -> Reference:
+        try:
+            return Reference(files_url(*files_arguments(call)), is_quoted=True)
+        except ValueError as error:
+            raise self.error(str(error), table) from None
 
     def _word(self, node: Tree) -> str:
         """The text of an argument of timed() that is a name or a string."""
