@@ -18,7 +18,6 @@ import { CONVERTED_FIELDS } from '../upgrade/job/stored-spec.ts';
 import { traitsOf } from './endpoint-traits.ts';
 import type { JobSpec } from './job-spec.ts';
 import { storedFields } from './spec-defaults.ts';
-import { hasTableSteps } from './stage-part.ts';
 import { jobSpecSchema } from './stored-schema.ts';
 
 /** The runs of a scheduled load are numbered, and record their tables and variables. A new job uses this only if every node supports it. */
@@ -35,7 +34,6 @@ const PYTHON_API = 8;
 /** Features that the schema does not show (F2), each with the jobs that use it. */
 const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
   'file-tables': ({ sources }) => sources.some(({ file }) => /^files[:+]/.test(file)),
-  'python-tables': ({ stages }) => stages.some(({ part }) => hasTableSteps(part)),
   'over-256-tables': ({ sources, sinks = [] }) => Math.max(sources.length, sinks.length) > 256,
   'plugin-groups': ({ sources }) =>
     sources.some(({ connector, readBy }) => connector?.plugin && readBy !== undefined),

@@ -462,7 +462,6 @@ export {
   type StagePart,
   stepsOfFile,
   hasTableSteps,
-  TABLE_STEP,
 } from './stage-part.ts';
 export { checkStorable } from './storable-spec.ts';
 export { decodeJobSpec } from './stored-schema.ts';

@@ -77,6 +77,8 @@ export interface PartStep {
   readonly handlesLate?: boolean | undefined;
   /** It is a `timed` step that may sort an archive or finished input, and emit that over several commits. */
   readonly hasHistory?: boolean | undefined;
+  /** It holds the rows of a table, or maps them. Such steps replace their own results, also after an edit. */
+  readonly overTable?: boolean | undefined;
   /** Whether a `timed` step takes the times of arrival. Jobs without a connector do not store `false`. */
   readonly byArrival?: boolean | undefined;
   /** It is an aggregate without event time, whose totals are the same in any order. */
@@ -138,6 +140,7 @@ export const stagePartSchema = z.strictObject({
         inputs: names,
         handlesLate: z.boolean().optional(),
         hasHistory: z.boolean().optional(),
+        overTable: z.boolean().optional(),
         byArrival: z.boolean().optional(),
         ignoresOrder: z.boolean().optional(),
         isAsOf: z.boolean().optional(),
@@ -172,9 +175,6 @@ export function stepsOfFile(
   return stages.flatMap(({ part }) => (part?.of === of ? (part.details ?? []) : []));
 }
 
-/** The kind of the step at which a table of a Python file begins. It keeps the results of later steps current. */
-export const TABLE_STEP = 'table';
-
 export function hasTableSteps(part: StagePart | undefined): boolean {
-  return part?.details?.some(({ kind }) => kind === TABLE_STEP) === true;
+  return part?.details?.some(({ overTable }) => overTable) === true;
 }

@@ -128,6 +128,8 @@ def _step(graph: Graph, node: Node) -> dict[str, Any]:
     }
     if node.handles_late or any(consumer.kind == 'late' for consumer, _ in graph.consumers[node]):
         described['handlesLate'] = True
+    if node.is_table:
+        described['overTable'] = True
     if isinstance(node, Map) and _feeds_mirror(graph, node):
         from ..variables.code_digest import code_digest
 

@@ -70,8 +70,8 @@ function stepWithHistory(spec: JobSpec, file: string, source: number): string | 
   const reached = new Set(sourceNames);
   for (const input of reached) {
     const readers = steps.filter((step) => step.inputs.includes(input));
-    for (const { name, kind, stateful } of readers) {
-      if (STATELESS_KINDS.includes(kind) && !stateful) {
+    for (const { name, kind, stateful, overTable } of readers) {
+      if (overTable || (STATELESS_KINDS.includes(kind) && !stateful)) {
         reached.add(name);
         continue;
       }

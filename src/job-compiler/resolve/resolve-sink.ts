@@ -26,7 +26,6 @@ import {
   type SinkSpec,
   SOURCE_STAGE,
   sinksOf,
-  TABLE_STEP,
   withSinks,
   writtenStage,
 } from '../../job/index.ts';
@@ -184,7 +183,7 @@ function resolveForChanges(
   }
   if (sink.apply !== true) return sink;
   const keepsRows = stream?.steps.every(({ kind }) => kind === 'filter') === true;
-  const isOfTable = stream?.steps.some(({ kind }) => kind === TABLE_STEP) === true;
+  const isOfTable = stream?.steps.at(-1)?.overTable === true;
   return resolveMirror(spec, sink, { sources, keepsRows, isOfTable });
 }
 

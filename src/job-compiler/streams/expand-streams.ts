@@ -50,6 +50,7 @@ const ONLY_SINK = 'output';
 const STEP_FLAGS = [
   'handlesLate',
   'hasHistory',
+  'overTable',
   'byArrival',
   'ignoresOrder',
   'isAsOf',

@@ -25,7 +25,7 @@ import { lastState } from '../runs/resume-points.ts';
 import { isChanging } from '../runs/row-holders.ts';
 
 /** The kinds of steps whose results each come from one record, unless the user's code keeps state. */
-const PASSING_KINDS = ['filter', 'transform', 'batch', 'timed', 'union', 'output'];
+const PASSING_KINDS = ['filter', 'transform', 'batch', 'timed', 'union', 'output', 'lookup'];
 /** The kinds that have state, but use it only to match or drop a record. */
 const MATCHING_KINDS = ['join', 'unique'];
 
@@ -124,7 +124,8 @@ class Feeders {
     }
   }
 
-  #passesRecords(of: string, { name, kind, stateful }: PartStep): boolean {
+  #passesRecords(of: string, { name, kind, stateful, overTable }: PartStep): boolean {
+    if (overTable) return false; // a retry takes the present row
     const query = this.#spec.queries?.find((each) => each.of === of && each.step === name);
     if (query === undefined)
       return MATCHING_KINDS.includes(kind) || (PASSING_KINDS.includes(kind) && !stateful);

@@ -23,14 +23,11 @@ import {
   sinksOf,
   stepsBefore,
   stepsOfFile,
-  TABLE_STEP,
   withSinks,
 } from '../../job/index.ts';
 
 /** Steps that pass on the records of their inputs, without any function that makes a row. */
 const NEUTRAL_KINDS = ['sql', 'timed', 'union', 'late'];
-
-const ROW_KINDS = ['filter', 'transform', 'batch'];
 
 /** The rule of the operator that holds the table of `lookup()`. */
 const VERSIONED_TABLE = 'keeps the rows of its latest version';
@@ -59,7 +56,7 @@ export function hasSteps(spec: JobSpec): boolean {
 export function sinksAfterSteps(spec: JobSpec): string[] {
   return sinksOf({ id: '', spec })
     .filter((output) => output.sink.ofQuery && appliesChangedResults(output))
-    .filter((output) => !followsTable(stepsBefore(output)))
+    .filter((output) => !stepsBefore(output)[0]?.overTable)
     .map(({ sink }) => sink.file);
 }
 
@@ -68,15 +65,7 @@ export function mirrorsOf(spec: JobSpec): { output: JobSink; steps: PartStep[] }
   return sinksOf({ id: '', spec })
     .filter(({ sink }) => sink.apply && !sink.ofQuery)
     .map((output) => ({ output, steps: stepsBefore(output) }))
-    .filter(({ steps }) => !followsTable(steps));
-}
-
-/**
- * Whether the first of these steps, which go upstream, is one over a table. After an edit, such steps replace their
- * own results.
- */
-function followsTable(steps: readonly (PartStep | undefined)[]): boolean {
-  return steps.find((step) => !ROW_KINDS.includes(step?.kind ?? ''))?.kind === TABLE_STEP;
+    .filter(({ steps }) => !steps[0]?.overTable);
 }
 
 /** The keyed sinks that take the results of a query whose plan is known only once rows arrive. */
@@ -115,7 +104,7 @@ function followsSteps({ stages }: JobSpec, { of, step }: StoredQuery): boolean {
   for (const name of upstream) {
     if (inputs.some((input) => input.source === name && input.stages.length > 0)) return true;
     const found = steps.find((candidate) => candidate.name === name);
-    if (found !== undefined && !NEUTRAL_KINDS.includes(found.kind)) return true;
+    if (found !== undefined && !found.overTable && !NEUTRAL_KINDS.includes(found.kind)) return true;
     for (const input of found?.inputs ?? []) upstream.add(input);
   }
   return false;

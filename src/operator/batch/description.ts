@@ -160,6 +160,7 @@ const step = z.object({
   /** The file consumes the step's late records, with `late()` or `on_late`. */
   handlesLate: z.boolean().optional(),
   hasHistory: z.boolean().optional(),
+  overTable: z.boolean().optional(),
   byArrival: z.boolean().optional(),
   ignoresOrder: z.boolean().optional(),
   isAsOf: z.boolean().optional(),
