@@ -8,6 +8,7 @@ const SERVICES_AND_RELEASE = ['services', 'release'];
 
 /** The scripts of test/servers. Tests look for the programs of those with `isOnPath` on the PATH. */
 const INSTALLERS = [
+  { script: 'embeddings.sh', what: 'an embedding model and pgvector', tiers: SERVICES },
   { script: 'jupyter.sh', what: 'a Jupyter kernel', tiers: SERVICES },
   { script: 'kafka.sh', what: 'Kafka', tiers: SERVICES_AND_RELEASE },
   { script: 'kubernetes.sh', what: 'Kubernetes and Helm', tiers: ['release'] },

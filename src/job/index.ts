@@ -451,6 +451,7 @@ export type { SlotOwner, SourceName } from './slot-owner.ts';
 export { sendsLocalRanges, sendsRanges } from './source-ranges.ts';
 export { specFingerprint, storedSpec, WRITTEN, withoutCommandSettings } from './spec-defaults.ts';
 export {
+  hasTableSteps,
   PART_MODES,
   type PartInput,
   type PartMode,
@@ -461,7 +462,6 @@ export {
   type ScannedTable,
   type StagePart,
   stepsOfFile,
-  hasTableSteps,
 } from './stage-part.ts';
 export { checkStorable } from './storable-spec.ts';
 export { decodeJobSpec } from './stored-schema.ts';

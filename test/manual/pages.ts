@@ -36,6 +36,8 @@ export const MYSQL = '$ export DB=mysql://app@localhost/shop\n';
 export const BROKER = '$ export KAFKA=kafka://localhost:9092\n';
 export const REGISTRY = '$ export REGISTRY=http://localhost:8081\n';
 export const OBJECT_STORE = '$ export AWS_ENDPOINT_URL_S3=http://localhost:9000\n';
+/** The page also needs pgvector, and the library of its model. */
+export const EMBEDDINGS = 'CREATE EXTENSION vector';
 export const LOCAL_SPARK = /^\$ .* --spark 'local/m;
 /** The page asks its reader to create the topics with Kafka's own tool. */
 export const CREATED_TOPIC =

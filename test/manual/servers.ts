@@ -2,19 +2,25 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { present } from '../../src/core/index.ts';
 import { readPage } from '../../src/manual/index.ts';
 import { Broker, Client, freePorts, whyNoKafka } from '../connectors/kafka/servers.ts';
 import { MySqlServer, mysqlMissing } from '../connectors/mysql/server.ts';
-import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
+import {
+  failoverBin,
+  PASSWORD,
+  PostgresServer,
+  postgresMissing,
+} from '../connectors/postgres/server.ts';
 import { S3Server, s3Missing } from '../connectors/s3/server.ts';
 import { SPARK_VARIABLES } from '../servers/spark-variables.ts';
 import {
   BROKER,
   CREATED_TOPIC,
   DATABASE,
+  EMBEDDINGS,
   LOCAL_SPARK,
   MYSQL,
   OBJECT_STORE,
@@ -23,6 +29,7 @@ import {
 import { startRegistry } from './schema-registry.ts';
 
 const SPARK_SCRIPT = join(import.meta.dirname, '..', 'servers', 'spark.sh');
+const EMBEDDINGS_SCRIPT = join(import.meta.dirname, '..', 'servers', 'embeddings.sh');
 /** The developer's own settings must not send an example to AWS, or change its credentials. */
 const NO_AWS_SETTINGS = {
   AWS_CONFIG_FILE: '/dev/null',
@@ -44,7 +51,13 @@ export function missingServer(markdown: string): string | null {
   const noBroker = markdown.includes(BROKER) ? whyNoKafka : null;
   const noObjectStore = markdown.includes(OBJECT_STORE) ? s3Missing : null;
   const noSpark = LOCAL_SPARK.test(markdown) ? whyNoSpark() : null;
-  return noDatabase ?? noMySql ?? noBroker ?? noObjectStore ?? noSpark;
+  const noModel = markdown.includes(EMBEDDINGS) ? whyNoModel() : null;
+  return noDatabase ?? noMySql ?? noBroker ?? noObjectStore ?? noSpark ?? noModel;
+}
+
+function whyNoModel(): string | null {
+  const isInstalled = spawnSync(EMBEDDINGS_SCRIPT, ['check']).status === 0;
+  return isInstalled ? null : 'the model is not installed; run test/servers/embeddings.sh install';
 }
 
 function whyNoSpark(): string | null {
@@ -60,7 +73,8 @@ export async function withServers(
   let text = markdown;
   const variables: Record<string, string> = {};
   if (text.includes(DATABASE)) {
-    text = text.replace(DATABASE, `$ export DB=${await startDatabase(t)}\n`);
+    const url = await startDatabase(t, text.includes(EMBEDDINGS));
+    text = text.replace(DATABASE, `$ export DB=${url}\n`);
     variables.PGPASSWORD = PASSWORD;
   }
   if (text.includes(MYSQL)) {
@@ -82,6 +96,10 @@ export async function withServers(
     Object.assign(variables, NO_AWS_SETTINGS);
   }
   if (LOCAL_SPARK.test(text)) Object.assign(variables, sparkVariables());
+  if (text.includes(EMBEDDINGS)) {
+    const bin = execFileSync(EMBEDDINGS_SCRIPT, ['bin'], { encoding: 'utf8' }).trim();
+    variables.PATH = [bin, process.env.PATH].join(delimiter);
+  }
   return { text, variables };
 }
 
@@ -99,10 +117,12 @@ async function startObjectStore(t: ExecutionContext): Promise<string> {
   return server.endpoint;
 }
 
-async function startDatabase(t: ExecutionContext): Promise<string> {
-  const server = new PostgresServer();
+async function startDatabase(t: ExecutionContext, hasVectors: boolean): Promise<string> {
+  const bin = hasVectors ? failoverBin() : null;
+  const server = new PostgresServer(bin === null ? {} : { POSTGRES_BIN: bin });
   t.teardown(() => server.remove());
   await server.start();
+  if (hasVectors) await server.sql(EMBEDDINGS);
   // A superuser would hide a privilege that the manual forgets, so the user gets only what the guide grants.
   const grants = readPage('postgres').match(GRANTS)?.[0];
   await server.sql(`CREATE ROLE app LOGIN PASSWORD '${PASSWORD}'`);

@@ -212,7 +212,9 @@ export class FileTable implements Source {
   async #recordOf(path: string, rejected: RejectedRecord[]): Promise<string | null> {
     const file = this.#pending.get(path)?.file ?? null;
     const hadRow = this.#versions.hasRow(path);
-    const deletion = hadRow ? JSON.stringify({ op: 'delete', before: { path }, after: null }) : null;
+    const deletion = hadRow
+      ? JSON.stringify({ op: 'delete', before: { path }, after: null })
+      : null;
     this.#pending.delete(path);
     if (file === null) {
       if ((await this.#store.find(path)) !== null) return this.#postpone(path);

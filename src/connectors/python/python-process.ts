@@ -124,7 +124,7 @@ export class PythonProcess {
   #faultOf(error: z.output<typeof raised>): Fault {
     const { class: kind, reason, trace, newest, table } = error;
     const named = { url: table ?? this.url };
-    if (kind === 'unavailable') 
+    if (kind === 'unavailable')
       return unavailable(named, reason, undefined, 1000 * (error.retryAfter ?? 0));
     if (kind === 'temporary') return temporary(named, reason);
     if (kind === 'invalid') return invalid(named, reason);

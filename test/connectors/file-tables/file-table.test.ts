@@ -92,7 +92,9 @@ class Folder implements FileStore {
     const changes = step.blocks
       .flatMap(({ bytes }) => tuplesOf(decodeBlock(bytes)))
       .map(({ value }) => JSON.parse(String(value)))
-      .map(({ op, before, after }) => `${op} ${(after ?? before).path} ${after?.text ?? ''}`.trim());
+      .map(({ op, before, after }) =>
+        `${op} ${(after ?? before).path} ${after?.text ?? ''}`.trim(),
+      );
     const letters = (step.rejected ?? []).map(({ reason }) => reason.split(';')[0]);
     return [...changes, ...letters, ...(step.transaction?.hasEnded ? ['end'] : [])];
   }

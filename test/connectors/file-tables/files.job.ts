@@ -89,8 +89,15 @@ test('a query reads files(), once or as a changing table', async (t) => {
   const place = new Place(t);
   place.write('docs/a.md', 'one');
   place.write('docs/sub/b.md', Buffer.from([0xff, 0]));
-  const once = await place.run(['sql', "SELECT path, hex(bytes) AS h FROM files('docs', bytes := true)"]);
-  t.is(once.stdout, '{"path":"docs/a.md","h":"6F6E65"}\n{"path":"docs/sub/b.md","h":"FF00"}\n', once.stderr);
+  const once = await place.run([
+    'sql',
+    "SELECT path, hex(bytes) AS h FROM files('docs', bytes := true)",
+  ]);
+  t.is(
+    once.stdout,
+    '{"path":"docs/a.md","h":"6F6E65"}\n{"path":"docs/sub/b.md","h":"FF00"}\n',
+    once.stderr,
+  );
   const query = "SELECT count(*) AS n, sum(length(text)) AS letters FROM files('docs/*.md')";
   const job = started(t, place, ['sql', query, '--follow', '-o', 'sqlite:search.db/sizes']);
   const expect = (row: string) => untilRows(place, [row], { table: 'sizes', log: job.stderr });
@@ -131,7 +138,7 @@ rainstorm.run()
   await expect('b **');
   place.write('count.py', script('upper'));
   const update = await place.run(['update', 'count']);
-  t.regex(update.stdout, /is updated to revision 2/, update.stderr);
+  t.regex(update.stdout, /is running revision 2/, update.stderr);
   await expect('B **');
   await place.run(['stop', 'count']);
   t.is((await job.ended).code, 0);

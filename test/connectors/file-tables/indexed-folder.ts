@@ -51,7 +51,8 @@ export function embedded(place: Place): string[] {
 export function rowsOf(place: Place, table: string): string[] | null {
   if (!existsSync(place.path('search.db'))) return null;
   using db = new DatabaseSync(place.path('search.db'), { timeout: 60_000 });
-  if (db.prepare('SELECT 1 FROM sqlite_schema WHERE name = ?').get(table) === undefined) return null;
+  if (db.prepare('SELECT 1 FROM sqlite_schema WHERE name = ?').get(table) === undefined)
+    return null;
   const rows = db.prepare(`SELECT * FROM ${table}`).all();
   return rows.map((row) => Object.values(row).join(' ')).toSorted();
 }

@@ -23,6 +23,16 @@ Tree = dict[str, Any]
 # The place of a node that the parser has added.
 _NOWHERE = (1 << 64) - 1
 _OFFSET_ARGUMENT = lazy_pattern(rb'(?i)offset\s*(:=|=>)')
+_MATCH_RECOGNIZE = lazy_pattern(rb'(?i)\bmatch_recognize\s*\(')
+_NO_PATTERNS = """MATCH_RECOGNIZE is not available. Find the pattern with a process step in a Python job:
+
+    @payments.process(key='card', ttl='10min')  # PARTITION BY card, WITHIN 10 minutes
+    def probed(payment, previous=None):         # timed('at') on the stream gives the order
+        if previous and previous['amount'] < 1 and payment['amount'] > 500:
+            yield {'card': payment['card'], 'amount': payment['amount']}
+        return payment
+
+See `rainstorm help documents`."""
 _WORD = lazy_pattern(rb'\w+\s*')
 
 
@@ -226,6 +236,8 @@ class Syntax:
     def _parse(self, query: str, sql: str, shift: int) -> Tree:
         """Parses `query`. An error points into the user's `sql`, in which the query begins at the byte `shift`."""
         parsed = self._serialized_tree(query)
+        if parsed['error'] and (clause := _MATCH_RECOGNIZE.search(query.encode())):
+            raise at_place(_NO_PATTERNS, sql, max(0, clause.start() + shift))
         if parsed['error'] and parsed['error_type'].replace(' ', '_') != 'not_implemented':
             position = parsed.get('position')
             message = f'invalid SQL: {parsed["error_message"]}'
