@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ._traits import traits_of
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -18,9 +20,9 @@ FILES_OPTIONS: dict[str, tuple[type, str]] = {
 
 def files_url(path: str, options: Mapping[str, object]) -> str:
     """Options that are None or False are left out. Raises ValueError."""
-    is_object = path.startswith('s3://')
+    is_object = '://' in path and traits_of(path).holds == 'files'
     if not path or (not is_object and ('://' in path or path.startswith('hydfs:'))):
-        raise ValueError('files() needs a local folder or pattern, or a URL that starts with s3://')
+        raise ValueError('files() needs a local folder or pattern, or the URL of an object store such as S3')
     given = {name: value for name, value in options.items() if value is not None and value is not False}
     if 'bytes' in given and 'encoding' in given:
         raise ValueError('files() decodes no text if it gives bytes; remove the encoding')

@@ -15,7 +15,11 @@ export const TIME_RECIPES = /^## Time in SQL\n[\s\S]*/m;
 
 export const pages = topics.map((topic) => readSource(projectRoot, `src/manual/${topic}.md`));
 
-/** The options of a Python sink are parameters of `to()`, which the generated API reference covers. */
+/** The options of the others are parameters of `to()` and `files()`, which the generated API reference covers. */
+export function hasWrittenUrls({ kind }: { readonly kind: string }): boolean {
+  return !['python', 'files', 'objects'].includes(kind);
+}
+
 export const CONNECTOR_PAGES: Record<string, HelpName[]> = {
   folder: ['archives'],
   kafka: ['kafka'],

@@ -6,7 +6,7 @@ import { connectors } from '../../src/connectors/registry.ts';
 import { present } from '../../src/core/index.ts';
 import { parseBlocks, readPage } from '../../src/manual/index.ts';
 import { projectRoot, startProcess } from '../helpers/processes.ts';
-import { CONNECTOR_PAGES, codeSpans } from './pages.ts';
+import { CONNECTOR_PAGES, codeSpans, hasWrittenUrls } from './pages.ts';
 
 /** Prints what the SQL reader accepts, by the heading under which the reference must list it. */
 const ACCEPTED_SQL = `import json
@@ -76,7 +76,7 @@ test('the SQL reference lists every table function, and exactly the options that
 test('the page of each connector names all of its options', (t) => {
   const missing: string[] = [];
   const all: string[] = [];
-  for (const { kind, source, sink } of connectors.filter(({ kind }) => kind !== 'python')) {
+  for (const { kind, source, sink } of connectors.filter(hasWrittenUrls)) {
     const spans = CONNECTOR_PAGES[kind].map(readPage).flatMap(codeSpans);
     const named = new Set(spans.map((span) => span.replace(/^\?|=.*/g, '')));
     for (const { options } of [source, sink].filter((side) => side !== undefined)) {

@@ -8,7 +8,7 @@ import { jobSpecJsonSchema } from '../../src/job/index.ts';
 import { parseBlocks, readPage } from '../../src/manual/index.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { projectFiles, readSource } from '../helpers/tidy/source.ts';
-import { CONNECTOR_PAGES, codeSpans, pages } from './pages.ts';
+import { CONNECTOR_PAGES, codeSpans, hasWrittenUrls, pages } from './pages.ts';
 
 interface Schema {
   readonly properties?: Record<string, Schema>;
@@ -90,7 +90,7 @@ test('the manual states the defaults of jobs and stages', (t) => {
 
 test("the manual states the defaults in each connector's schema", (t) => {
   const all: Defaults = {};
-  for (const { kind, source, sink } of connectors.filter(({ kind }) => kind !== 'python')) {
+  for (const { kind, source, sink } of connectors.filter(hasWrittenUrls)) {
     const markdown = CONNECTOR_PAGES[kind].map(readPage).join('\n');
     for (const side of [source, sink].filter((side) => side !== undefined)) {
       const schema = z.toJSONSchema(side.options, { io: 'input', unrepresentable: 'any' });

@@ -13,8 +13,8 @@ PACKAGE = Path(__file__).resolve().parent.parent.parent / 'operators/rainstorm'
 # which has a reader for every layer that stores data.
 LAYERS = """
     startup _bytecode _callables _classes _code_cache _encoding_table _codecs _encoding
-    _decimals _errors _file_urls _waiting _function_code _log _pieces _syntax _failed_records
-    _dataclass _exit _patterns _sha256 _standard_modules _system _traits_table _traits
+    _decimals _errors _waiting _function_code _log _pieces _syntax _failed_records
+    _dataclass _exit _patterns _sha256 _standard_modules _system _traits_table _traits _file_urls
     _batch _call_frames _hidden_field _inlined _json_lines _json_values _markers _pickled _rows _packed _unfinished
     _warning_table _warnings
     _changes formats _quotes _engine _layout _requoting _table _files _results _time sql

@@ -30,6 +30,11 @@ const STEP_FILES = 1000;
 const POLL_MS_MIN = 5000;
 const POLL_PER_LISTING = 100;
 
+type Task = Pick<
+  SourceOptions,
+  'plan' | 'index' | 'kernels' | 'routes' | 'clock' | 'from' | 'arrived'
+>;
+
 interface Pending {
   /** Null if it is gone. */
   readonly file: StoredFile | null;
@@ -51,7 +56,7 @@ export class FileTable implements Source {
   position: FilesPosition;
   bytesRead = 0;
   isPastFirstEnd = false;
-  readonly #task: SourceOptions;
+  readonly #task: Task;
   readonly #clock: Clock;
   readonly #table: FileTableOptions;
   readonly #isFollowed: boolean;
@@ -65,7 +70,7 @@ export class FileTable implements Source {
   #listAt = 0;
   #timer: Timer | null = null;
 
-  private constructor(task: SourceOptions, table: FileTableOptions) {
+  private constructor(task: Task, table: FileTableOptions) {
     const from = task.from as FilesPosition | null;
     this.name = table.url;
     this.position = from ?? { places: [], isPartial: false, isInTransaction: false };
@@ -78,7 +83,7 @@ export class FileTable implements Source {
     this.#store = table.openStore(this.#isFollowed ? (path) => this.#notify(path) : undefined);
   }
 
-  static async open(task: SourceOptions, table: FileTableOptions): Promise<FileTable> {
+  static async open(task: Task, table: FileTableOptions): Promise<FileTable> {
     const source = new FileTable(task, table);
     try {
       await source.#list({ trustsAge: true });

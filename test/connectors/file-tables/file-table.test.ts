@@ -4,7 +4,6 @@ import type { RowOptions } from '../../../src/connectors/file-tables/file-rows.t
 import type { FileStore, StoredFile } from '../../../src/connectors/file-tables/file-store.ts';
 import { FileTable } from '../../../src/connectors/file-tables/file-table.ts';
 import type { FilesPosition } from '../../../src/connectors/file-tables/file-versions.ts';
-import type { SourceOptions } from '../../../src/connectors/source.ts';
 import { assert, type Clock, silentLog } from '../../../src/core/index.ts';
 import { parseJobFile, planJob } from '../../../src/job/index.ts';
 import { KernelPool } from '../../../src/kernels/index.ts';
@@ -69,7 +68,7 @@ class Folder implements FileStore {
       arrived: () => undefined,
     };
     this.#table = null;
-    this.#table = await FileTable.open(task as unknown as SourceOptions, {
+    this.#table = await FileTable.open(task, {
       url: 'files:in',
       options: { envelope: true, bytes: false, charset: 'utf-8', maxBytes: 10, ...given },
       settleMs: SETTLE_MS,

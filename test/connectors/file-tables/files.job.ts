@@ -49,10 +49,11 @@ for (let seed = 0; seed < scaled(1, 20); seed++) {
       const [path, other] = [`docs/${pick(20)}.md`, `docs/${20 + pick(5)}.md`];
       const text = docs.get(path);
       docs.delete(path);
-      if (text === undefined || pick(2) === 0) {
+      const kind = (['edit', 'edit', 'delete', 'rename'] as const)[pick(4)];
+      if (text === undefined || kind === 'edit') {
         docs.set(path, Array.from({ length: 1 + pick(3) }, () => `w${pick(50)}`).join('\n\n'));
         place.write(path, docs.get(path) ?? '');
-      } else if (pick(2) === 0) {
+      } else if (kind === 'delete') {
         rmSync(place.path(path));
       } else {
         renameSync(place.path(path), place.path(other));

@@ -41,7 +41,7 @@ export const layers: Readonly<Record<string, number>> = {
  */
 export const innerLayers: Readonly<Record<string, string>> = {
   'src/connectors': `* capabilities connector.ts paths locations.ts hydfs open-input.ts open-sink.ts types pipes external changes parquet
-    schemas commit-logs text files sets results parts sql aws http kafka postgres python s3 sqlite file-tables registry.ts
+    schemas commit-logs text files sets results parts sql aws http kafka postgres python file-tables s3 sqlite registry.ts
     reread-source.ts endpoints lookup reread-logs.ts open-source.ts relocate.ts index.ts`,
   'src/connectors/kafka': '* client source sink topic-rows.ts kafka-connector.ts',
   'src/connectors/postgres': '* client source sink verify refresh postgres-connector.ts',
