@@ -286,7 +286,8 @@ class MappingSteps:
             >>> text.test('to be')
             ['to', 'be']
         """
-        options = dict(setup=setup, table=table, cache=cache, cache_ttl=cache_ttl, version=version, was=was)
+        caching = {'cache': cache, 'cache_ttl': cache_ttl, 'version': version, 'was': was}
+        options = {'setup': setup, 'table': table, **caching}
         return self._mapping('transform', fn, stateful, None, concurrency, timeout, retries, rate, **options)
 
     @overload
@@ -377,7 +378,8 @@ class MappingSteps:
             >>> names.test('Oslo', 'Paris')
             [4, 5]
         """
-        options = dict(setup=setup, table=table, cache=cache, cache_ttl=cache_ttl, version=version, was=was)
+        caching = {'cache': cache, 'cache_ttl': cache_ttl, 'version': version, 'was': was}
+        options = {'setup': setup, 'table': table, **caching}
         if frame is not None:
             if (concurrency, timeout, retries, rate) != (None,) * 4:
                 raise TypeError('frame= cannot be combined with concurrency=, timeout=, retries= or rate=')

@@ -19,6 +19,9 @@ if TYPE_CHECKING:
 # Stands for a side in the route of the unmatched rows of an outer lookup join.
 UNMATCHED = -1
 
+# The kinds of nodes other than `Map` whose results do not depend on the order. The last two have a cache.
+_ORDER_FREE = ('join', 'late', 'transform', 'batch')
+
 
 class Route:
     """`nodes` follow `source`, which is None for results without a file. `sides` are the inputs taken at unions."""
@@ -76,6 +79,6 @@ def depends_on_order(nodes: Sequence[Node], consumers: Consumers) -> bool:
         if isinstance(node, Union):
             if any(len(consumers[later]) > 1 for later in nodes[place:]):
                 return True
-        elif node.step.is_stateful if isinstance(node, Map) else node.kind not in ('join', 'late', 'transform', 'batch'):
+        elif node.step.is_stateful if isinstance(node, Map) else node.kind not in _ORDER_FREE:
             return True
     return False

@@ -221,7 +221,7 @@ def _steps_with_changes(graph: Graph, node: Query, binding: Binding) -> list[str
     """The user's steps whose results the query reads only as changes."""
     tables = [(table.node, schema.form) for table, schema in zip(node.tables, binding.schemas)]
     with_rows = {step for step, form in tables if form != CHANGES}
-    steps = {step for step, _ in tables if isinstance(step, Map) and not step.is_hidden}
+    steps: set[Node] = {step for step, _ in tables if isinstance(step, Map) and not step.is_hidden}
     steps.update(step.inputs[0] for step, form in tables if step.kind == 'results' and form == CHANGES)
     return sorted(graph.names[step] for step in steps if step not in with_rows)
 

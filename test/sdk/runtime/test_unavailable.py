@@ -65,7 +65,7 @@ class Outages(unittest.TestCase):
                 self.assertEqual(found, [{'id': 1, 'passes': 1}, {'id': 2, 'passes': 1}])
 
     def test_the_engine_hears_of_the_outage_and_its_end_and_of_no_failure(self) -> None:
-        errors = [rainstorm.Unavailable('503'), rainstorm.Unavailable('503'), rainstorm.Unavailable('503', retry_after=7)]
+        errors = [rainstorm.Unavailable('503', retry_after=seconds) for seconds in (None, None, 7)]
         self.enterContext(mock.patch('builtins.call', mock.Mock(side_effect=[*errors, None]), create=True))
         task = TableTask(ALERTS.replace('OPTIONS', ''))
         task.send(insert(1))

@@ -61,7 +61,7 @@ class Cache:
             known[entry] = added = self._added_fields(row, outcome)
             if isinstance(added, bytes):
                 self._entries.put(entry, added)
-        stored = [known[entry] if isinstance(entry, bytes) else entry for entry in entries]
+        stored: list[Any] = [known[entry] if isinstance(entry, bytes) else entry for entry in entries]
         outcomes = [_completed(row, added) for row, added in zip(rows, stored)]
         return outcomes, [entry if isinstance(added, bytes) else None for entry, added in zip(entries, stored)]
 
