@@ -9,7 +9,7 @@ from __future__ import annotations
 from .._traits import traits_in, traits_of
 from .._traits_table import LOOSE_TABLE_FORMAT
 from ..formats.data_types import parse_type
-from ..graph.nodes import Map, Source
+from ..graph.nodes import Map, Node, Source
 from ..graph.query import CHANGES, MESSAGES, ROWS, Query, QueryOutput
 from ..graph.time import Timed
 from ..runtime.query.binding import FORM, Binding

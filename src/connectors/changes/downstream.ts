@@ -26,7 +26,7 @@ import {
 } from '../../job/index.ts';
 
 /** The kinds of Python steps whose results depend on earlier records. */
-const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join', 'sql'];
+const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join', 'sql', 'table'];
 /** Those that would count each version of a row. A join gives each version its own results, as a transform does. */
 const COUNTING_KINDS = STATEFUL_KINDS.filter((kind) => kind !== 'join');
 
@@ -46,6 +46,8 @@ export interface Downstream {
   readonly mirrors: 'none' | 'some' | 'all';
   /** Only queries read the source, and they hold the table's current rows. */
   readonly isQueryTable: boolean;
+  /** Python steps read it as a table, which holds its current rows and withdraws their results. */
+  readonly isPythonTable: boolean;
   /** A stage with a query reads the source, so the snapshot is one transaction. */
   readonly isQueried: boolean;
   /**
@@ -92,6 +94,7 @@ export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number):
   return {
     statefulStep,
     countingStep: firstStatefulStep(job.spec, source, COUNTING_KINDS),
+    isPythonTable: firstStatefulStep(job.spec, source, ['table']) !== null,
     holdsRows: statefulStep !== null || sinks.some(({ sink }) => isUpsert(sink) || isMirror(sink)),
     onlyUpserts: statefulStep === null && sinks.every(({ sink }) => isUpsert(sink)),
     mirrors: queries.isQueryTable ? 'all' : mirrorsAmong(sinks),

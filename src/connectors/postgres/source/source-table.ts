@@ -109,12 +109,14 @@ export class SourceTable {
 
   /** Whether its snapshot is one transaction. */
   get isLoadedWhole(): boolean {
-    return this.downstream.mirrors !== 'none' || this.downstream.isQueried;
+    const { mirrors, isQueried, isPythonTable } = this.downstream;
+    return mirrors !== 'none' || isQueried || isPythonTable;
   }
 
   /** Whether a truncation and a new snapshot correct all of its readers. */
   get canCopyAgain(): boolean {
-    return this.downstream.mirrors === 'all' && !this.downstream.hasInsertReader;
+    const { mirrors, hasInsertReader, isPythonTable, isQueried } = this.downstream;
+    return (mirrors === 'all' && !hasInsertReader) || (isPythonTable && !isQueried);
   }
 
   /** Why the job cannot follow a publication that omits these kinds of changes; null if it can. */
