@@ -160,7 +160,6 @@ class Stream(Results):
         """
         return _stream_at(Head(self._node_or_table, self._head.timed))
 
-    @checks_options
     def changes(self, key: str | Sequence[str] | None = None) -> Stream:
         """Return a new stream with the changes of this table, as dictionaries with `op`, `before` and `after`.
 

@@ -202,8 +202,9 @@ class CallsOperator(Operator):
             except _Exit:
                 raise
             except Unavailable as error:
-                pause = waiting.begin_pause(step.name, error)
-                self._resume_at = max(self._resume_at, monotonic() + pause)
+                # The calls that were in flight together count as one try.
+                if error.retry_after is not None or monotonic() >= self._resume_at:
+                    self._resume_at = max(self._resume_at, monotonic() + waiting.begin_pause(step.name, error))
                 continue
             except Exception:
                 if attempt == step.retries:

@@ -77,6 +77,8 @@ def check_steps(graph: Graph) -> None:
         if variable:
             raise RefusedError(f'{step.name} changes {variable}, which Spark would split among tasks; {STATE_ADVICE}')
     for node in graph.nodes:
+        if node.traces_rows:
+            raise RefusedError('steps over a table, cache= and table= need the engine; run the job without --spark')
         if isinstance(node, Query) and not node.tables:
             raise RefusedError('the query reads no file; run it without --spark')
         if isinstance(node, Timed) and node.history:

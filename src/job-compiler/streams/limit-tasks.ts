@@ -38,7 +38,8 @@ export function limitTasks(
     const windows = windowsAfter(job, i + 1);
     const stream = streams[i];
     const keyNeeds = beforeKeys.includes(stage.name) ? 'a sink with a key needs' : undefined;
-    const sinkNeeds = stream !== null && hasMirror(stream) ? 'apply=True needs' : keyNeeds;
+    const applier = applierOfChanges(stream);
+    const sinkNeeds = applier === null ? keyNeeds : `${applier} needs`;
     const needs = windows === undefined ? sinkNeeds : `the windows of ${windows.name} need`;
     const limited = needs === undefined ? stage : inOrder(stage, written, needs, notes);
     if (stream === null) return withFixedTasks(limited, notes);
@@ -47,11 +48,15 @@ export function limitTasks(
     const state = ownStateOf(stream);
     return state === null ? limited : inOneProcess(limited, written, state, notes);
   });
+  const applier = streams.map(applierOfChanges).find((found) => found !== null);
   const exactlyOnce =
     written.exactlyOnce ||
-    streams.some((stream) => stream && (ownStateOf(stream) || hasMirror(stream)));
-  if (!written.exactlyOnce && streams.some((stream) => stream && hasMirror(stream)))
-    notes.push('the job runs exactly-once although `exactlyOnce` is false, because of apply=True');
+    applier !== undefined ||
+    streams.some((stream) => stream && ownStateOf(stream));
+  if (!written.exactlyOnce && applier !== undefined)
+    notes.push(
+      `the job runs exactly-once although \`exactlyOnce\` is false, because of ${applier}`,
+    );
   return { ...written, stages, exactlyOnce };
 }
 
@@ -62,8 +67,10 @@ export function ownStateOf({ steps, suspected }: InspectedStream): string | null
   return suspected.length === 0 ? null : `${suspected[0][0]} changes ${suspected[0][1]}`;
 }
 
-export function hasMirror({ sinks }: InspectedStream): boolean {
-  return sinks.some(({ options }) => options.apply === true);
+/** For messages: what needs each change of a source once and in order; null if nothing in the file does. */
+export function applierOfChanges(stream: InspectedStream | null): string | null {
+  if (stream?.steps.some(({ overTable }) => overTable)) return 'a table';
+  return stream?.sinks.some(({ options }) => options.apply === true) ? 'apply=True' : null;
 }
 
 /** Unless its query is partitioned, such a file runs in one process, and its tasks become DuckDB's threads. */

@@ -22,7 +22,7 @@ import {
 import { type DescribedSource, planStream, type StreamDescription } from '../../operator/index.ts';
 import type { DescribedJob } from './describe-job.ts';
 import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams.ts';
-import { hasMirror, limitTasks, ownStateOf } from './limit-tasks.ts';
+import { applierOfChanges, limitTasks, ownStateOf } from './limit-tasks.ts';
 import {
   type KeyedSink,
   keyedSinksOf,
@@ -241,7 +241,7 @@ async function planOf(
   const { replicated = [] } = facts;
   const wasReplicated = replicated !== 'preferred' && replicated.includes(stage.name);
   const needsNoSplit = isStateless && !wasReplicated;
-  const cannotBeSplit = ownStateOf(stream) !== null || hasMirror(stream);
+  const cannotBeSplit = ownStateOf(stream) !== null || applierOfChanges(stream) !== null;
   if (needsNoSplit || cannotBeSplit || !isParallel(stage, written)) {
     const single = singlePartPlan(stream);
     return { ...single, request: { ...single.request, ...perFile } };

@@ -5,7 +5,7 @@
  *    new splits. A record from another part has no text for a dead letter.
  * 2. With event time, a record also releases earlier ones from a buffer, and one of those may be the cause. The
  *    watermark cannot pass such a record, so only a few inputs are blamed while the watermark stands still.
- * 3. A mirror that left out a change would differ from its source from then on.
+ * 3. A mirror or a table that left out a change would differ from its source from then on.
  */
 import type { Watermark } from '../batch-tags.ts';
 import type { InputBatch } from '../types.ts';
@@ -19,6 +19,7 @@ export class CrashBlame {
   readonly #opening: PartOpening;
   #hasEventTime = false;
   #hasMirror = false;
+  #hasTable = false;
   #watermark = Number.NEGATIVE_INFINITY;
   #blamed = 0;
 
@@ -28,6 +29,7 @@ export class CrashBlame {
 
   described({ steps, sinks }: Pick<StreamDescription, 'steps' | 'sinks'>): void {
     this.#hasMirror = sinks.some(({ options }) => options.apply === true);
+    this.#hasTable = steps.some(({ overTable }) => overTable);
     this.#hasEventTime = steps.some(({ kind, window }) => kind === 'timed' || window);
   }
 
@@ -41,6 +43,7 @@ export class CrashBlame {
   objection(batch: Pick<InputBatch, 'tags' | 'count'>): string | null {
     // A mirror that left out a change would differ from its source from then on (3).
     if (this.#hasMirror) return 'a record, and a mirror leaves out no change';
+    if (this.#hasTable) return 'a record, and a table leaves out no change';
     const input = this.#untraced(batch);
     return (
       input &&

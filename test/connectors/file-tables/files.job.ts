@@ -40,7 +40,7 @@ test('an index follows its folder through edits, a pause and updates, and embeds
 });
 
 for (let seed = 0; seed < scaled(1, 20); seed++) {
-  test(`an index ends as in a fresh run after random edits, kills and updates (${seed})`, async (t) => {
+  test(`an index ends as in a fresh run after random edits, kills, updates and a restore (${seed})`, async (t) => {
     const place = new Place(t);
     const random = seededRandom(seed);
     const pick = (count: number): number => between(random, 0, count);
@@ -64,25 +64,28 @@ for (let seed = 0; seed < scaled(1, 20); seed++) {
       for (let left = 8; left > 0; left--) change();
     };
     for (let round = 0; round < 4; round++) {
-      const first = round >> 1;
+      const first = round % 3 === 0 ? 0 : 1;
       const rows = () =>
         [...docs].flatMap(([path, text]) =>
           text.split('\n\n').map((word, n) => `${path} ${n + first} ${word} ${word.toUpperCase()}`),
         );
       changeSome();
       place.write('index.py', indexScript(place, { first }));
-      const job = startRainstorm(t, ['run', 'index.py', '--tasks', '2'], { cwd: place.dir });
+      const scale = round < 3 ? ['--tasks', '2'] : ['--tasks', '3', '--from', 'index.savepoint'];
+      const job = startRainstorm(t, ['run', 'index.py', ...scale], { cwd: place.dir });
       await untilRows(place, rows(), { log: () => job.stderr() });
       changeSome();
       await untilRows(place, rows(), { log: () => job.stderr() });
       // The kill comes while the model has the first of these texts, or soon after.
-      docs.set('docs/last.md', `last${round}`);
-      place.write('docs/last.md', `last${round}`);
+      docs.set(`docs/last${round}.md`, `last${round}`);
+      place.write(`docs/last${round}.md`, `last${round}`);
       changeSome();
       await until(() => embedded(place).includes(`last${round}`), { what: 'the call' });
-      await job.kill('SIGKILL');
+      if (round === 2) await place.done(t, ['savepoint', 'index', 'index.savepoint', '--stop']);
+      await (round === 2 ? job.ended : job.kill('SIGKILL'));
     }
-    t.pass();
+    // Only a kill repeats calls, and none comes between the savepoint and its restore.
+    t.is(embedded(place).filter((text) => text === 'last2').length, 1);
   });
 }
 
