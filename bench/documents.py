@@ -49,7 +49,7 @@ Chunk = tuple[str, int, str, int]
 
 
 def paragraphs_of(number: int, count: int) -> list[str]:
-    return [f'Paragraph {n} of document {number}. ' + 'Some words. ' * (20 + number % 7) for n in range(count)]
+    return [f'Paragraph {n} of document {number}.' + ' Some words.' * (20 + number % 7) for n in range(count)]
 
 
 @contextmanager

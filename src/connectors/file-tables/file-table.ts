@@ -11,7 +11,7 @@
  * 4. A file that cannot be read is a dead letter, and has no row, as it would have none in a new job.
  * 5. Without `follow`, each file is sent once, so there are no updates and deletions.
  */
-import { type Clock, sleep, type Timer } from '../../core/index.ts';
+import { type Clock, fault, sleep, type Timer } from '../../core/index.ts';
 import { parseDuration } from '../../job/index.ts';
 import { routeLines } from '../external/route-lines.ts';
 import type { RejectedRecord, Source, SourceOptions, SourceStep } from '../source.ts';
@@ -87,6 +87,9 @@ export class FileTable implements Source {
     const source = new FileTable(task, table);
     try {
       await source.#list({ trustsAge: true });
+      // A mistyped pattern would otherwise empty the job's sinks.
+      if (!source.#isFollowed && task.from === null && source.#pending.size === 0)
+        throw fault('SOURCE_NO_MATCH', { source: table.url, orOptions: '' });
       const isUnsettled = source.#due().length < source.#pending.size;
       if (isUnsettled) await sleep(task.clock, table.settleMs, table.signal);
       source.#beginRound([...source.#pending.keys()]); // (2)

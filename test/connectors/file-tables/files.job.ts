@@ -102,6 +102,7 @@ test('a query reads files(), once or as a changing table', async (t) => {
     '{"path":"docs/a.md","h":"6F6E65"}\n{"path":"docs/sub/b.md","h":"FF00"}\n',
     once.stderr,
   );
+  t.regex((await place.run(['sql', "FROM files('docs/*.dm')"])).stderr, /no file matches/);
   const query = "SELECT count(*) AS n, sum(length(text)) AS letters FROM files('docs/*.md')";
   const job = started(t, place, ['sql', query, '--follow', '-o', 'sqlite:search.db/sizes']);
   const expect = (row: string) => untilRows(place, [row], { table: 'sizes', log: job.stderr });
