@@ -27,7 +27,6 @@ from .table_clocks import keep_stored_clocks
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from .._steps import Step
     from ..graph.graph import Graph
     from ..graph.nodes import Sink
     from ..runtime.builder import Builder
@@ -78,7 +77,7 @@ class PartSetup(Answering):
         formats = self._readers.formats
         self._delimiters = {index: form['delimiter'] for index, form in enumerate(formats) if 'delimiter' in form}
         self.watch = self.context.watch = Watch(fn for node in builder.part.nodes for fn in node.functions())
-        self._guard = StateGuard(graph.user_steps(), self.watch, _table_steps(graph))
+        self._guard = StateGuard(graph, self.watch)
         keeping = {node.label for node in graph.steps if isinstance(node, Aggregate) and node.has_windows}
         self._letters = Letters(self.context, keeping)
         self.runner = Runner(builder)
@@ -160,10 +159,6 @@ class PartSetup(Answering):
 
 def _report_outage(connection: Connection, outage: dict[str, str] | None) -> None:
     connection.write('waiting', outage=outage)
-
-
-def _table_steps(graph: Graph) -> list[Step] | None:
-    return [step for node in graph.nodes if node.is_table for step in node.steps()] if graph.has_table else None
 
 
 def _has_steps_only_after_queries(graph: Graph) -> bool:

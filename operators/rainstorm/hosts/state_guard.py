@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from .._steps import Step
+    from ..graph.graph import Graph
     from ..variables.watch import Watch
 
 # Checking this many references adds about ten milliseconds to every batch.
@@ -27,14 +28,15 @@ def _unseen_change(steps: Sequence[Step], watch: Watch) -> str | None:
 class StateGuard:
     """Checks for state before each answer to the engine.
 
-    A job with a table cannot recover by replay, since it must withdraw the very results that it has sent. Its
-    `table_steps` may be random, and so may lose their variables. With any other step, such state ends the run.
+    A job with a table cannot recover by replay, since it must withdraw the very results that it has sent. The steps
+    over that table may be random, and so may lose their variables. With any other step, such state ends the run.
     """
 
-    def __init__(self, steps: Sequence[Step], watch: Watch, table_steps: Sequence[Step] | None = None) -> None:
+    def __init__(self, graph: Graph, watch: Watch) -> None:
+        steps = graph.user_steps()
         self._watch = watch
-        self._has_table = table_steps is not None
-        self._may_lose_state = table_steps is not None and len(table_steps) == len(steps)
+        self._has_table = graph.has_table
+        self._may_lose_state = all(node.is_table or not node.steps() for node in graph.steps)
         self.is_needed = True  # False if the process will not be recovered
         self._state = next((f'the state of {step.name}' for step in steps if step.is_stateful), None)
         self._unseen = _unseen_change(steps, watch) if steps else None

@@ -266,7 +266,9 @@ class Caches(Case):
 
 
 class Setup(Case):
-    SCRIPT = """
+    # Only the variables of a user's file are checked for state.
+    AS_FILE = "__file__ = '/jobs/job.py'\n"
+    SCRIPT = AS_FILE + """
 import rainstorm
 
 def load():
@@ -297,12 +299,19 @@ numbers.unique('seen').to('out.jsonl')
             task.send({'n': 1})
 
     def test_a_variable_of_a_table_step_does_not_turn_off_the_changelog(self) -> None:
-        script = INDEX.replace('def chunks(doc):', 'def chunks(doc, seen=[]):\n    seen.append(1)')
+        script = self.AS_FILE + INDEX.replace('def chunks(doc):', 'def chunks(doc, seen=[]):\n    seen.append(1)')
         task = TableTask(script.replace("'n': n", "'n': len(seen)"))
         task.send(saved('a', 'x'))
         task.start()
         task.send(deleted('a'))
         self.assertEqual(task.rows, {})
+
+    def test_a_job_with_a_table_refuses_a_variable_of_another_step(self) -> None:
+        script = RULES.replace('def check(payment, rules):', 'def check(payment, rules, seen=[]):\n    seen.append(1)')
+        task = TableTask(self.AS_FILE + script)
+        task.send(source=1)
+        with self.assertRaisesRegex(UnsupportedError, 'a job with a table cannot recover'):
+            task.send({'amount': 1})
 
 
 @opens_many_workers
