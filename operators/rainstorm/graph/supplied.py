@@ -5,7 +5,6 @@ from __future__ import annotations
 from .._callables import Inspection
 from .._errors import UnsupportedError
 from .._waiting import waiting
-from ..variables.unwatched import unwatched
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -14,14 +13,17 @@ if TYPE_CHECKING:
 
 
 class Supplied:
-    """Calls `fn(record, what setup has returned, the rows of the table)`, without the arguments that it lacks."""
+    """Calls `fn(record, what setup has returned, the rows of the table)`, without the arguments that it lacks.
+
+    Those are not taken for state, because the check for that looks only at the `__wrapped__` of a library's object.
+    """
 
     def __init__(self, fn: Callable[..., Any], setup: Callable[[], Any] | None) -> None:
         self.__wrapped__ = fn
         self.__name__ = Inspection(fn).name
         self.setup = setup
-        self._prepared: list[Any] = unwatched([])
-        self._table: list[Any] = unwatched([])
+        self._prepared: list[Any] = []
+        self._table: list[Any] = []
 
     def __call__(self, record: Any) -> Any:
         self.prepare()

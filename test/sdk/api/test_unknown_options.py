@@ -39,7 +39,8 @@ class UnknownOptions(unittest.TestCase):
 
     def test_the_checked_keywords_are_those_of_the_signature(self) -> None:
         for name, keywords in KEYWORDS.items():
-            function = getattr(rainstorm.Stream, name, None) or getattr(rainstorm, name)
+            method = getattr(rainstorm.Stream, name, None)
+            function = method if hasattr(method, '__wrapped__') else getattr(rainstorm, name)
             parameters = inspect.signature(function).parameters.values()
             named = {each.name for each in parameters if each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY)}
             if name != 'aggregate':  # its signature ends with **options
