@@ -23,7 +23,7 @@ export const groups = {
     'live-tables': 'keep a table current as the input changes; freshness',
     'materialized-views': 'keep a view or materialized view of PostgreSQL current',
     'sql-python': 'Python functions and steps around a query',
-    documents: 'embeddings of a folder; Python steps over tables; caches; rules',
+    documents: 'index a folder; steps over tables; caches; rules',
     'column-types': 'see, declare and widen column types; schema files',
     projects: 'tests, projects, dependencies and notebooks',
     cookbook: 'recipes for time in SQL, and for readings from devices',

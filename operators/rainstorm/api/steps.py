@@ -266,7 +266,7 @@ class MappingSteps:
             rate: The most calls to start per second.
             setup: Called once in each process, before the first call, as to load a model. What it returns is the next
                 argument of `fn`, and is not checked for state.
-            table: A small table, such as one of rules. Its current rows are the last argument of `fn`, as a tuple.
+            table: A small table, such as one of rules. Its current rows are the last argument of `fn`, as a `tuple`.
                 Records wait until it has been read once.
             cache: A field. `fn` must return its record with further fields, which are stored by the value of that
                 field. A later record with the same value gets them without a call.
