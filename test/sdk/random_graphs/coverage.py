@@ -11,6 +11,8 @@ READ = 'decides how bytes become records, before the first step'
 WRITE = 'decides how the engine writes the results of the last step'
 SERVER = 'needs a Kafka or PostgreSQL server, and gives the graph plain dictionaries'
 CLOCKS = 'acts only on future times or silent partitions, which test_query_wrong_clocks.py gives it'
+TABLES = 'belongs to tables, which have their own random edits and crashes (test_table_steps.py)'
+CACHE_OPTIONS = ('cache', 'cache_ttl', 'version', 'was')
 SOURCE_SETTINGS = ('types', 'splits', 'committed')
 # What the generator need not use, and why.
 EXEMPT = {
@@ -30,6 +32,10 @@ EXEMPT = {
     'run(max_dead_letters)': 'decides only the exit code (test_running.py)',
     'agg.median': 'has the state of agg.collect, and its own random inputs (test_aggregations.py)',
     **dict.fromkeys(('timed(history)', 'timed(key)'), 'has its own random inputs (test_query_history.py)'),
+    **dict.fromkeys(('files', 'table'), TABLES),
+    **{f'{step}({option})': TABLES for step in ('transform', 'batch') for option in CACHE_OPTIONS},
+    **{f'{step}(table)': 'reads a second input (test_table_steps.py)' for step in ('filter', 'transform', 'batch')},
+    **{f'{step}(setup)': 'only binds an argument (test_table_steps.py)' for step in ('filter', 'transform', 'batch')},
     'sql': 'has its own random queries, with DuckDB as their model (test_sql_property.py)',
     'submit': 'starts the engine on a file',
     'run(files)': 'names the files of a source without a path',
