@@ -11,8 +11,8 @@ import { decodeBlock } from '../../../src/tuples/index.ts';
 import { tuplesOf } from '../../kernels/tuples.ts';
 
 const SETTLE_MS = 100;
-const JOB = `name: files
-sources: [{ file: in.txt, follow: true }]
+const jobText = (follow: boolean): string => `name: files
+sources: [{ file: in.txt, follow: ${follow} }]
 stages: [{ name: same, type: transform, run: identity }]
 sink: { file: out.txt }
 `;
@@ -20,6 +20,7 @@ sink: { file: out.txt }
 /** A folder in memory, on a clock that only the test moves. The version of a file is its content. */
 class Folder implements FileStore {
   readonly files = new Map<string, string>();
+  isFollowed = true;
   now = 0;
   notify: (path: string | null) => void = () => undefined;
   /** The places of all positions since the last whole one, as the task's log has them. */
@@ -59,7 +60,7 @@ class Folder implements FileStore {
       },
     };
     const task = {
-      plan: planJob('j', parseJobFile(JOB, 'job.yaml', '/')),
+      plan: planJob('j', parseJobFile(jobText(this.isFollowed), 'job.yaml', '/')),
       index: 0,
       kernels: new KernelPool({ threads: 0, log: silentLog }),
       routes: { consumers: 1, slots: new Uint16Array(1024), keyBy: [] },
@@ -130,6 +131,33 @@ test('a file that an editor deletes and writes again is only updated', async (t)
   folder.save('a', 'new');
   t.deepEqual(await folder.take(SETTLE_MS), []);
   t.deepEqual(await folder.take(SETTLE_MS), ['update a new', 'end']);
+});
+
+test('a deletion is sent only if the file is still gone', async (t) => {
+  const folder = await opened({ a: 'old' });
+  folder.save('a', null);
+  await folder.take();
+  folder.files.set('a', 'new'); // its notification is still on the way
+  t.deepEqual(await folder.take(SETTLE_MS), ['end']);
+});
+
+test('a notification without a path starts a listing at once', async (t) => {
+  const folder = await opened({});
+  folder.files.set('a', 'text');
+  folder.notify(null);
+  await folder.take();
+  t.deepEqual(await folder.take(SETTLE_MS), ['insert a text', 'end']);
+});
+
+test('without follow, a new attempt does not send a changed file again', async (t) => {
+  const folder = new Folder();
+  folder.isFollowed = false;
+  folder.files.set('a', '1').set('b', '1');
+  await folder.open();
+  t.deepEqual(await folder.take(0, 1), ['insert a 1']);
+  folder.files.set('a', '2');
+  await folder.open();
+  t.deepEqual(await folder.take(), ['insert b 1', 'end']);
 });
 
 test('a listing finds a rename that was not notified, and sends it as one transaction', async (t) => {
