@@ -43,6 +43,10 @@ class Folder implements FileStore {
 
   close(): void {}
 
+  get isInTransaction(): boolean | undefined {
+    return this.#table?.isInTransaction;
+  }
+
   save(path: string, text: string | null): void {
     if (text === null) this.files.delete(path);
     else this.files.set(path, text);
@@ -176,7 +180,9 @@ test('a new attempt sends what has changed since its position, also a partial on
   t.deepEqual(await folder.take(SETTLE_MS, 1), ['update a 2']);
   folder.files.delete('c');
   await folder.open();
+  t.true(folder.isInTransaction);
   t.deepEqual(await folder.take(), ['update b 2', 'delete c', 'end']);
+  t.false(folder.isInTransaction);
 });
 
 test('a file that is too large or no text is a dead letter once, and loses its row', async (t) => {
