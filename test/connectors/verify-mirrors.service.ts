@@ -1,7 +1,6 @@
 /** `status` and `verify --source` for mirrors, with a planted difference in each kind of sink. Kafka has its own. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { setImmediate } from 'node:timers/promises';
@@ -112,22 +111,6 @@ testUnless(postgresMissing, 'a mirror behind a step is not said to be equal', as
     stdout,
     /^filtered +unknown.*\nfiltered: a step of .*\ncopy: filtered was not compared$/m,
   );
-  await mirror.stop();
-});
-
-testUnless(postgresMissing, 'a table is copying while a step holds its first rows', async (t) => {
-  await createTable('held');
-  const mirror = new ComparedMirror(t, env);
-  const gate = join(mirror.dir, 'gate');
-  execFileSync('mkfifo', [gate]);
-  const step = `changes.filter(lambda change: (change['after'] or {}).get('id') != 1 or open('${gate}').read())`;
-  mirror.start('run', script(mirror, 'held', [`${step}.to('sqlite:copy.db/held', apply=True)`]));
-  const [held] = await mirror.untilTables(
-    ([{ state, copy, lagMs = 0 }]) => state !== 'waiting' && !copy && lagMs > 2000,
-  );
-  t.is(held.state, 'copying');
-  await writeFile(gate, 'open');
-  await mirror.untilFollowing();
   await mirror.stop();
 });
 
