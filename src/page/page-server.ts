@@ -16,6 +16,7 @@ import { type Clock, fault, type Logger, reasonOf } from '../core/index.ts';
 import { pageDocument } from './document.ts';
 import { type Guard, hostName, refusalOf } from './guard.ts';
 import { JobLetters } from './job-letters.ts';
+import { OWN_HEADER } from './own-header.ts';
 import type { Place } from './places.ts';
 import { type RouteOptions, routes, statusOf, TextAnswer } from './routes.ts';
 import { Viewer } from './viewer.ts';
@@ -29,6 +30,7 @@ const BODY_BYTES_MAX = 16 * 1024;
 const COMPRESS_BYTES_MIN = 1024;
 
 const HEADERS = {
+  [OWN_HEADER]: '1',
   'Cache-Control': 'no-store',
   'Referrer-Policy': 'no-referrer',
   'X-Content-Type-Options': 'nosniff',

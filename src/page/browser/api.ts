@@ -1,4 +1,5 @@
 /** Asks the server that the page came from. Paths are relative, because a proxy may serve it under a prefix. */
+import { OWN_HEADER } from '../own-header.ts';
 
 export class Refused extends Error {
   readonly status: number;
@@ -13,9 +14,13 @@ type Given = Readonly<Record<string, string | number>>;
 
 export class Api {
   readonly #token: string;
+  readonly #base: URL;
 
-  constructor(token: string) {
+  /** @param address that of the page, whose prefix may lack the final slash */
+  constructor(token: string, address: string) {
     this.#token = token;
+    this.#base = new URL(address);
+    if (!this.#base.pathname.endsWith('/')) this.#base.pathname += '/';
   }
 
   async get<T>(path: string, given: Given = {}, signal: AbortSignal | null = null): Promise<T> {
@@ -34,13 +39,12 @@ export class Api {
 
   async #ask(path: string, init: RequestInit = {}): Promise<Response> {
     const headers = { ...init.headers, Authorization: `Bearer ${this.#token}` };
-    const answer = await fetch(path, { ...init, headers });
+    const answer = await fetch(new URL(path, this.#base), { ...init, headers });
+    // While the server is down, a proxy may answer with any status and any content.
+    if (!answer.headers.has(OWN_HEADER)) throw new Error(`No response (HTTP ${answer.status})`);
     if (answer.ok) return answer;
-    // A proxy answers with a page of its own while the server is down.
-    const isOurs = answer.headers.get('Content-Type') === 'application/json';
-    if (!isOurs) throw new Error(`No response (HTTP ${answer.status})`);
     const { problem } = await answer.json();
-    throw new Refused(answer.status, problem);
+    throw new Refused(answer.status, problem || `The request failed (HTTP ${answer.status})`);
   }
 }
 

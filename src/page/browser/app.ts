@@ -16,7 +16,7 @@ import { nothingSeen, poll, type Seen } from './polling.ts';
 export function App(): ComponentChild {
   const [link, show] = useLink();
   const [seen, setSeen] = useState<Seen>(nothingSeen);
-  const api = useMemo(() => new Api(link.token), [link.token]);
+  const api = useMemo(() => new Api(link.token, location.href), [link.token]);
   useEffect(() => (link.token === '' ? undefined : poll(api, setSeen)), [api]);
   const { view, problem, isRefused } = seen;
   const alarm = problem === '' ? (view?.alarm ?? '') : problem;
