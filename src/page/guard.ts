@@ -36,7 +36,7 @@ export function refusalOf({ method, path, headers }: Asked, guard: Guard): Refus
   const { host, origin, authorization } = headers;
   const { metricsToken } = guard;
   const isScrape =
-    path === '/metrics' && metricsToken !== null && isSame(authorization, `Bearer ${metricsToken}`);
+    path === '/metrics' && metricsToken !== null && hasToken(authorization, metricsToken);
   if (typeof host !== 'string' || !(isScrape || guard.hosts.has(hostName(host)))) {
     return {
       status: 421,
@@ -57,7 +57,7 @@ export function refusalOf({ method, path, headers }: Asked, guard: Guard): Refus
       problem: 'this server has no metrics; start each node with --ui and scrape the nodes',
     };
   }
-  if (!isSame(authorization, `Bearer ${token}`)) {
+  if (!hasToken(authorization, token)) {
     return {
       status: 401,
       problem: 'the access token is missing or invalid; open the full link that rainstorm printed',
@@ -82,7 +82,9 @@ function isOwn(origin: string | readonly string[], host: string, { proxies }: Gu
   return [`http://${host}`, `https://${host}`, ...proxies].some((own) => own === origin);
 }
 
-function isSame(given: unknown, wanted: string): boolean {
+/** The name of the scheme is case-insensitive (RFC 9110, section 11.1). */
+function hasToken(authorization: unknown, token: string): boolean {
+  const given = /^Bearer +(.+)$/i.exec(String(authorization))?.[1];
   const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
-  return timingSafeEqual(digest(String(given)), digest(wanted));
+  return given !== undefined && timingSafeEqual(digest(given), digest(token));
 }

@@ -180,7 +180,10 @@ class Exchange {
   async answer(): Promise<void> {
     const { request, response, guard, html, policy } = this.#options;
     const { method = 'GET', headers, url = '/' } = request;
-    const { pathname: path, searchParams } = new URL(url, 'http://page');
+    // Resolved against a base, a path that begins with two slashes would name a host.
+    const target = URL.parse(url.startsWith('/') ? `http://page${url}` : url);
+    if (target === null) return this.#refuse(400, 'the request target is not a path or URL');
+    const { pathname: path, searchParams } = target;
     // every request passes the guard first (S1)
     const refusal = refusalOf({ method, path, headers }, guard);
     if (refusal !== null) return this.#refuse(refusal.status, refusal.problem);
@@ -190,7 +193,8 @@ class Exchange {
       const type = { 'Content-Type': 'text/html; charset=utf-8' };
       return this.#send(200, html, { ...type, 'Content-Security-Policy': policy });
     }
-    const route = Object.hasOwn(routes, `${method} ${path}`) ? routes[`${method} ${path}`] : null;
+    const endpoint = `${method === 'HEAD' ? 'GET' : method} ${path}`;
+    const route = Object.hasOwn(routes, endpoint) ? routes[endpoint] : null;
     if (route === null) return this.#refuse(404, `no such endpoint: ${method} ${path}`);
     const gone = new AbortController();
     response.once('close', () => gone.abort()); // its connection may answer further requests

@@ -88,3 +88,9 @@ test('a change is asked for with JSON, which no form of another site can send', 
     t.is(statusOf({ 'content-type': type }, post), 415, type);
   }
 });
+
+test('the scheme may be in any case, but the token may not', (t) => {
+  t.is(statusOf({ authorization: 'bearer secret' }), 200);
+  t.is(statusOf({ authorization: 'BEARER figures', host: 'node1' }, { path: '/metrics' }), 200);
+  t.is(statusOf({ authorization: 'Bearer SECRET' }), 401);
+});

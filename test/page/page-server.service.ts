@@ -284,3 +284,14 @@ test('nothing of the page is loaded before it is wanted', (t) => {
     [],
   );
 });
+
+test.serial('HEAD is answered like GET, and a path of slashes like any unknown one', async (t) => {
+  const page = await serve(t);
+  const head = await ask(page, '/api/view', { method: 'HEAD' });
+  t.deepEqual([head.status, await head.text()], [200, '']);
+  t.is((await ask(page, '/api/stop', { method: 'HEAD' })).status, 404);
+  const { origin } = new URL(page.link);
+  for (const path of ['//', '//host/api/view']) {
+    t.is((await ask(page, origin + path)).status, 404, path);
+  }
+});
