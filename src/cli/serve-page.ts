@@ -19,6 +19,8 @@ import type { FlagName } from './options.ts';
 import { commandAt } from './reach-words.ts';
 
 const GROUP = 0o070;
+/** A name or address with an optional port, as in the header `Host`. */
+const HOST = /^([\w.-]+|\[[\da-f:]+\])(:\d+)?$/i;
 
 export const PAGE_FLAGS = [
   'uiBind',
@@ -128,6 +130,7 @@ async function serve(
   const { uiBind, uiCert, uiHost, uiActions: mayStop } = line.flags;
   const { openPage, tokenOf } = await import('../page/index.ts');
   const { host, port } = addressOf(uiBind, '--ui-bind');
+  if (uiHost !== undefined) checkProxyHost(uiHost);
   const isOpen = uiCert !== undefined || uiHost !== undefined;
   if (!isOpen && !isLoopback(host)) {
     const problem = `--ui-bind ${uiBind} is reachable from other machines, so it requires --ui-cert, or --ui-host behind a reverse proxy`;
@@ -174,6 +177,13 @@ export function addressOf(
     });
   }
   return { host, port: Number(port) };
+}
+
+/** @throws USAGE */
+function checkProxyHost(host: string): void {
+  if (HOST.test(host) && URL.canParse(`https://${host}`)) return;
+  const problem = `--ui-host must be a host name such as dash.example.com or dash.example.com:8443, without a scheme or path, not '${host}'`;
+  throw fault('USAGE', { problem });
 }
 
 function isLoopback(host: string): boolean {

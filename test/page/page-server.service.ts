@@ -295,3 +295,12 @@ test.serial('HEAD is answered like GET, and a path of slashes like any unknown o
     t.is((await ask(page, origin + path)).status, 404, path);
   }
 });
+
+test('--ui-host takes only a host and its port', async (t) => {
+  const hosts = ['https://rain.example/rs/', 'rain.example/rs', 'me@rain.example', 'rain:99999'];
+  for (const host of hosts) {
+    const { code, stderr } = await command(tmpDir(t), ['run', 'job.yaml', '--ui-host', host]);
+    t.is(code, 2, host);
+    t.regex(stderr, /--ui-host must be a host name .* without a scheme or path/, host);
+  }
+});
