@@ -23,6 +23,8 @@ const ofJob = (metric: string, more = ''): string =>
 const dead = ofJob('dead_letters_total', ',stage="parse"');
 const late = (outcome: string): string =>
   ofJob('late_records_total', `,stage="count",outcome="${outcome}"`);
+const health = (check: string, answer: string): string =>
+  ofJob('health', `,check="${check}",answer="${answer}"`);
 const lag = ofJob('consumer_lag_records');
 const watermark = (source: string): string =>
   ofJob('watermark_lag_seconds', `,stage="count",held_by="${source}"`);
@@ -68,6 +70,45 @@ const scenarios: readonly Scenario[] = [
     name: 'results trail by more than their freshness, and catch up',
     series: { [ofJob('lag_seconds')]: '55x9 200x9 3x9', [ofJob('freshness_seconds')]: '60x30' },
     firing: { 9: [], 14: [], 15: ['ResultsStale'], 21: [] },
+  },
+  {
+    name: 'the results of a job without a freshness trail, and catch up',
+    series: { [ofJob('lag_seconds')]: '25x9 200x9 3x9' },
+    firing: { 9: [], 14: [], 15: ['ResultsStale'], 21: [] },
+  },
+  {
+    name: 'records are missing until they are retried',
+    series: { [health('processed', 'no')]: '0 1x19 0x5' },
+    firing: { 5: [], 6: ['RecordsMissing'], 20: ['RecordsMissing'], 21: [] },
+  },
+  {
+    name: 'a failed job raises one alert',
+    series: {
+      [ofJob('job_failed')]: '1x30',
+      [health('running', 'no')]: '1x30',
+      [health('keeping_up', 'no')]: '1x30',
+      [health('processed', 'no')]: '1x30',
+    },
+    firing: { 30: ['JobFailed'] },
+  },
+  {
+    name: 'a running job does not keep up',
+    series: { [health('running', 'no')]: '0x30', [health('keeping_up', 'no')]: '0 1x19 0x5' },
+    firing: { 15: [], 16: ['NotKeepingUp'], 21: [] },
+  },
+  {
+    name: 'a step hangs',
+    series: { [health('keeping_up', 'unknown')]: '0 1x19 0x5' },
+    firing: { 15: [], 16: ['HealthUnknown'], 21: [] },
+  },
+  {
+    name: 'a job is suspended',
+    series: {
+      [health('running', 'no')]: '1x30',
+      [health('keeping_up', 'no')]: '1x30',
+      [health('processed', 'unknown')]: '1x30',
+    },
+    firing: { 30: [] },
   },
   {
     name: 'consumer lag grows, then shrinks',

@@ -30,8 +30,37 @@ groups:
         annotations:
           summary: 'Job {{ $labels.job }} has been waiting for an external system for 5 minutes'
           description: 'The web UI names the system. The job continues when it is available again.'
+      - alert: RainStormRecordsMissing
+        expr: >-
+          max by (job) (rainstorm_health{check="processed", answer="no"}) == 1
+          unless max by (job) (rainstorm_job_failed) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Records are missing from the results of job {{ $labels.job }}'
+          description: 'The web UI shows why, and so does `health.processed` in `rainstorm jobs --json`.'
+      - alert: RainStormNotKeepingUp
+        expr: >-
+          max by (job) (rainstorm_health{check="keeping_up", answer="no"}) == 1
+          unless max by (job) (rainstorm_health{check="running", answer="no"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Job {{ $labels.job }} has not kept up with its input for 15 minutes'
+          description: '`rainstorm jobs` shows why.'
+      # `processed` is left out, because it is unknown for any suspended job.
+      - alert: RainStormHealthUnknown
+        expr: max by (job) (rainstorm_health{check=~"running|keeping_up", answer="unknown"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The health of job {{ $labels.job }} has been unknown for 15 minutes'
+          description: 'A task may be hanging or restarting. Run `rainstorm tasks {{ $labels.job }}`.'
+      # A job without a query has no freshness, which counts as 0.
       - alert: RainStormResultsStale
-        expr: max by (job) (rainstorm_lag_seconds) > max by (job) (rainstorm_freshness_seconds) + 30
+        expr: >-
+          max by (job) (rainstorm_lag_seconds)
+          > 30 + (max by (job) (rainstorm_freshness_seconds) or 0 * max by (job) (rainstorm_lag_seconds))
         for: 5m
         labels: { severity: warning }
         annotations:
