@@ -1,6 +1,7 @@
 /** A job's health in words, for the web UI and the command line. Each text is a clause in lower case. */
 import { humanCount, lagText } from '../core/index.ts';
 import { describeStaleViews, type JobView } from '../leader/index.ts';
+import { stalledStage } from './backlog.ts';
 import type { JobHealth } from './job-health.ts';
 
 /** Why a live job is not running in full; null if it is, or if its state says why. */
@@ -28,7 +29,9 @@ export function describeProgress(view: JobView, health: JobHealth): string {
     case 'paused-table':
       return pausedText(view);
     case 'behind':
-      return joined(behindText(view, health), backlogText(health));
+      return joined(behindText(view, health), stalledText(view), backlogText(health));
+    case 'stalled':
+      return joined(stalledText(view), backlogText(health));
     case 'unmeasured':
       return joined(unmeasuredText(view, health), backlogText(health));
     case 'copying':
@@ -55,8 +58,14 @@ function pausedText({ tables = [] }: JobView): string {
 
 function behindText({ lagMs = 0 }: JobView, { backlog }: JobHealth): string {
   const lag = `${lagText(lagMs)} behind`;
-  if (backlog === null || backlog.isGrowing === null) return lag;
-  return `${lag}, ${backlog.isGrowing ? 'lag increasing' : 'catching up'}`;
+  if (backlog?.isGrowing) return `${lag}, lag increasing`;
+  return backlog?.isShrinking ? `${lag}, catching up` : lag;
+}
+
+function stalledText(view: JobView): string | null {
+  const { name, trend } = stalledStage(view) ?? {};
+  if (trend?.stalledMs === undefined) return null;
+  return `stage ${name} has worked for at least ${lagText(trend.stalledMs)} without finishing a record`;
 }
 
 function unmeasuredText(view: JobView, health: JobHealth): string {

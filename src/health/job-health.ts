@@ -7,15 +7,9 @@
  *
  * The result is the `health` of `rainstorm jobs --json`, so its members and reasons keep their names.
  */
-import {
-  describeStaleViews,
-  hadOnlyFailed,
-  isResting,
-  type JobView,
-  sumCounts,
-} from '../leader/index.ts';
+import { describeStaleViews, isResting, type JobView, sumCounts } from '../leader/index.ts';
 import { SERVER_SHARE, TIMER_MS } from '../views/index.ts';
-import { type Backlog, backlogOf } from './backlog.ts';
+import { type Backlog, backlogOf, stalledStage } from './backlog.ts';
 import type { StoredLetters } from './letter-counter.ts';
 
 /** A job counts as behind once its lag exceeds its freshness by this much. */
@@ -48,6 +42,7 @@ const reasons = {
     'stale-view': 'no',
     'paused-table': 'no',
     'not-reading': 'no',
+    stalled: 'unknown',
     unmeasured: 'unknown',
   },
   processed: {
@@ -106,17 +101,24 @@ function runningReason({ state, absentTasks }: JobView): Reason<'running'> {
 
 function keepingUpReason(view: JobView, backlog: Backlog | null): Reason<'keepingUp'> {
   const { state, stages, lagMs, tables = [] } = view;
-  if (state === 'finished' || hadOnlyFailed(view)) return 'finished';
+  if (state === 'finished' || hasFailedAtEnd(view)) return 'finished';
   if (isResting(state)) return 'not-reading';
   if (view.outages !== undefined) return 'outage';
   if (describeStaleViews(view).length > 0) return 'stale-view';
   if (tables.some((table) => table.state === 'paused')) return 'paused-table';
   if (lagMs !== undefined && lagMs > allowedLagMs(view)) return 'behind';
   if (backlog === null || runningReason(view) !== 'running') return 'unmeasured';
+  if (stalledStage(view) !== undefined) return 'stalled';
   if (stages[0].counts.copying !== undefined) return 'copying';
   if (!view.isFollowed) return 'bounded';
   if (lagMs === undefined) return 'unmeasured';
   return lagMs > 0 || backlog.records > 0 ? 'trailing' : 'caught-up';
+}
+
+/** Followed input has no end, even if the tasks that read it are done. */
+function hasFailedAtEnd({ state, stages, isFollowed }: JobView): boolean {
+  const areTasksDone = stages.length > 0 && stages.every(({ done, tasks }) => done === tasks);
+  return state === 'failed' && areTasksDone && !isFollowed;
 }
 
 /** Views that the server refreshes wait by design: for their timer, or to limit the load. */

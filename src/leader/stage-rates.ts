@@ -15,7 +15,11 @@ export function viewRates(gauges: readonly Gauge[]): Rates {
   if (trends.length === 0) return {};
   return {
     speed: sum(gauges, 'taking'),
-    trend: { speed: sum(trends, 'records'), busyTasks: sum(trends, 'workingMs') / 1000 },
+    trend: {
+      speed: sum(trends, 'records'),
+      busyTasks: sum(trends, 'workingMs') / 1000,
+      stalledMs: Math.max(...trends.map(({ stalledMs }) => stalledMs)),
+    },
   };
 }
 

@@ -21,6 +21,8 @@ export interface TrendSample {
 export interface Trend extends Omit<TrendSample, 'at'> {
   /** How long the task has been observed. */
   readonly spanMs: number;
+  /** How long it has worked since it last consumed a record, within the window. */
+  readonly stalledMs: number;
 }
 
 /** Adds the counts at `at` to `samples`, and drops the samples that have left the window. */
@@ -34,6 +36,8 @@ export function addSample(samples: TrendSample[], counts: Counts, at: number): v
 export function trendOf(samples: readonly TrendSample[]): Trend | null {
   if (samples.length < 2) return null;
   const [first] = samples;
+  const last = samples[samples.length - 1];
+  const lastProgress = samples.find(({ records }) => records === last.records) ?? last;
   const middle = samples.reduce((sum, { at }) => sum + at, 0) / samples.length;
   const slopeOf = (name: keyof TrendSample): number => {
     let covariance = 0;
@@ -45,7 +49,8 @@ export function trendOf(samples: readonly TrendSample[]): Trend | null {
     return Math.max(0, (1000 * covariance) / variance);
   };
   return {
-    spanMs: samples[samples.length - 1].at - first.at,
+    spanMs: last.at - first.at,
+    stalledMs: last.workingMs - lastProgress.workingMs,
     records: slopeOf('records'),
     workingMs: slopeOf('workingMs'),
     arrivedBytes: slopeOf('arrivedBytes'),

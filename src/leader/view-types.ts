@@ -64,6 +64,8 @@ export interface StageTrend {
   readonly speed: number;
   /** How many tasks this keeps busy. */
   readonly busyTasks: number;
+  /** The longest time that one of its tasks has worked since it last consumed a record; a minute at most. */
+  readonly stalledMs?: number;
   /** As in `StageView`. For followed input, it is absent until a few bursts could have been seen. */
   readonly wanted?: number;
 }

@@ -132,7 +132,7 @@ function sourceLagText({ view, health }: Pick<JobFacts, 'view' | 'health'>): str
   if (view.lagMs) return `${lagText(view.lagMs)} behind`;
   const records = health.backlog?.records;
   if (records) return `${shortCount(records)} to process`;
-  return view.lagMs === 0 ? 'caught up' : 'lag unknown';
+  return view.lagMs === 0 ? 'no unread input' : 'lag unknown';
 }
 
 /** The last part of a path. */

@@ -23,6 +23,7 @@ const SEVERITY: readonly Progress[] = [
   'behind',
   'paused-table',
   'not-reading',
+  'stalled',
   'unmeasured',
   'bounded',
   'copying',

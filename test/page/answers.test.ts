@@ -353,3 +353,33 @@ test('a paused table of a mirror needs attention', (t) => {
   t.like(answers[1], { says: 'No, parking has a paused table', more: 'audit is paused' });
   t.like(jobs[0].mirrors, [{ name: 'audit', reason: 'it has no key' }, { lag: '0.4 s' }]);
 });
+
+test('a failed job has no backlog only if its input has ended', (t) => {
+  const done = [stage('source', { in: 1, out: 1 }), stage('clean', { in: 1, dead: 1 })].map(
+    (each) => ({ ...each, done: 1 }),
+  );
+  const failed = { state: 'failed', reason: 'nothing got through: it failed' } as const;
+  t.is(job(done, failed, false).health.keepingUp.reason, 'finished');
+  t.is(job(done, failed).health.keepingUp.reason, 'not-reading');
+  t.is(job(late, failed, false).health.keepingUp.reason, 'not-reading');
+});
+
+test('a job is catching up only while its backlog shrinks', (t) => {
+  const textOf = (taken: number, rates: Partial<StageView>): string => {
+    const source = stage('source', { in: 100, out: 100 }, { wanted: 0 });
+    const stages = [source, stage('clean', { in: taken }, rates)];
+    return see([job(stages, { lagMs: 19_000 })]).answers[1].more;
+  };
+  t.is(textOf(100, {}), '19 s behind');
+  t.is(textOf(40, { speed: 5, rate: 0 }), '19 s behind; 60 records to process');
+  t.is(textOf(40, { speed: 5, rate: 5 }), '19 s behind, catching up; 60 records to process');
+});
+
+test('a bounded job whose step hangs is not said to keep up', (t) => {
+  const trend = { speed: 0.1, busyTasks: 1, stalledMs: 15_000 };
+  const stages = [stage('source', { in: 3, out: 3 }), stage('work', { in: 1 }, { trend })];
+  t.is(
+    saysOf([job(stages, {}, false)])[1],
+    'Unknown | Stage work has worked for at least 15 s without finishing a record; 2 records to process',
+  );
+});

@@ -95,7 +95,8 @@ function conditionOf(job: ListedJob): string | null {
 
 function delayOf(job: ListedJob): string | null {
   const { health } = job;
-  if (health.keepingUp.reason !== 'behind') return describeAbsentTasks(job, health);
+  const { reason } = health.keepingUp;
+  if (reason !== 'behind' && reason !== 'stalled') return describeAbsentTasks(job, health);
   return [describeProgress(job, health), eventTimeOf(job)].filter(Boolean).join('; ');
 }
 
