@@ -45,6 +45,15 @@ export function describeProgress(view: JobView, health: JobHealth): string {
   }
 }
 
+/** What is still to be processed, where `health.processed` holds only so far. */
+export function describeWaiting(view: JobView, health: JobHealth): string {
+  return backlogText(health) ?? describeProgress(view, health);
+}
+
+export function describeGaps({ gaps }: JobHealth): string {
+  return `${humanCount(gaps)} ${gaps === 1 ? 'gap' : 'gaps'} skipped`;
+}
+
 function joined(...clauses: readonly (string | null)[]): string {
   return clauses.filter((clause) => clause !== null).join('; ');
 }

@@ -7,10 +7,17 @@
  *
  * The result is the `health` of `rainstorm jobs --json`, so its members and reasons keep their names.
  */
-import { describeStaleViews, isResting, type JobView, sumCounts } from '../leader/index.ts';
+import {
+  describeStaleViews,
+  endedAtSavepoint,
+  isResting,
+  type JobView,
+  sumCounts,
+} from '../leader/index.ts';
 import { SERVER_SHARE, TIMER_MS } from '../views/index.ts';
-import { type Backlog, backlogOf, stalledStage } from './backlog.ts';
+import { type Backlog, backlogOf, recordsLeft, stalledStage } from './backlog.ts';
 import type { StoredLetters } from './letter-counter.ts';
+import type { Losses } from './losses.ts';
 
 /** A job counts as behind once its lag exceeds its freshness by this much. */
 const BEHIND_MS = 10_000;
@@ -47,10 +54,14 @@ const reasons = {
   },
   processed: {
     all: 'yes',
+    'so-far': 'yes',
     failed: 'no',
     'dead-letters': 'no',
     lost: 'no',
     late: 'no',
+    gaps: 'no',
+    'paused-table': 'no',
+    abandoned: 'no',
     uncounted: 'unknown',
   },
 } as const satisfies Record<Check, Record<string, (typeof ANSWERS)[number]>>;
@@ -70,18 +81,25 @@ export interface JobHealth {
   readonly backlog: Backlog | null;
   /** The open dead letters that are known of. */
   readonly deadLetters: number;
+  /** The skipped gaps in its input that are known of. */
+  readonly gaps: number;
 }
 
-/** @param letters null if the job's files cannot be read */
-export function healthOf(view: JobView, letters: StoredLetters | null): JobHealth {
+/** @param losses null if the job's files cannot be read */
+export function healthOf(view: JobView, losses: Losses | null): JobHealth {
   const backlog = backlogOf(view);
-  const deadLetters = deadLettersOf(view, letters);
+  const progress = keepingUpReason(view, backlog);
+  const deadLetters = deadLettersOf(view, losses?.letters ?? null);
+  const gaps = losses?.gaps.length ?? 0;
+  const missing = missingReason(view, { deadLetters, gaps });
+  const unrefuted = losses === null ? 'uncounted' : completenessReason(view, progress);
   return {
     running: finding('running', runningReason(view)),
-    keepingUp: finding('keepingUp', keepingUpReason(view, backlog)),
-    processed: finding('processed', processedReason(view, deadLetters, letters !== null)),
+    keepingUp: finding('keepingUp', progress),
+    processed: finding('processed', missing ?? unrefuted),
     backlog,
     deadLetters,
+    gaps,
   };
 }
 
@@ -100,12 +118,12 @@ function runningReason({ state, absentTasks }: JobView): Reason<'running'> {
 }
 
 function keepingUpReason(view: JobView, backlog: Backlog | null): Reason<'keepingUp'> {
-  const { state, stages, lagMs, tables = [] } = view;
+  const { state, stages, lagMs } = view;
   if (state === 'finished' || hasFailedAtEnd(view)) return 'finished';
   if (isResting(state)) return 'not-reading';
   if (view.outages !== undefined) return 'outage';
   if (describeStaleViews(view).length > 0) return 'stale-view';
-  if (tables.some((table) => table.state === 'paused')) return 'paused-table';
+  if (hasPausedTable(view)) return 'paused-table';
   if (lagMs !== undefined && lagMs > allowedLagMs(view)) return 'behind';
   if (backlog === null || runningReason(view) !== 'running') return 'unmeasured';
   if (stalledStage(view) !== undefined) return 'stalled';
@@ -113,6 +131,10 @@ function keepingUpReason(view: JobView, backlog: Backlog | null): Reason<'keepin
   if (!view.isFollowed) return 'bounded';
   if (lagMs === undefined) return 'unmeasured';
   return lagMs > 0 || backlog.records > 0 ? 'trailing' : 'caught-up';
+}
+
+function hasPausedTable({ tables = [] }: JobView): boolean {
+  return tables.some(({ state }) => state === 'paused');
 }
 
 /** Followed input has no end, even if the tasks that read it are done. */
@@ -136,17 +158,36 @@ function deadLettersOf({ stages, retried = 0 }: JobView, letters: StoredLetters 
   return letters.open + Math.max(0, dead - letters.total);
 }
 
-function processedReason(
+/** The fact that proves that records are missing from the results (H2); null if none is known. */
+function missingReason(
   view: JobView,
-  deadLetters: number,
-  areLettersRead: boolean,
-): Reason<'processed'> {
-  if (view.state === 'failed') return 'failed';
+  { deadLetters, gaps }: Pick<JobHealth, 'deadLetters' | 'gaps'>,
+): Reason<'processed'> | null {
+  const { state } = view;
+  if (state === 'failed') return 'failed';
   if (deadLetters > 0) return 'dead-letters';
   if (view.lost !== undefined) return 'lost';
+  if (gaps > 0) return 'gaps';
   if (view.late !== undefined) return 'late';
-  // Only tasks count late and lost records, and their counts end with the process that ran them.
-  const hasCounts = view.stages.every(({ counts }) => counts.in !== undefined);
-  const isCounted = view.stages.length > 0 && hasCounts && view.absentTasks === undefined;
-  return areLettersRead && isCounted ? 'all' : 'uncounted';
+  if (hasPausedTable(view)) return 'paused-table';
+  const hasEndedEarly = state === 'stopped' || wasCutOff(view);
+  return hasEndedEarly && isCounted(view) && recordsLeft(view) > 0 ? 'abandoned' : null;
+}
+
+/** How much is known to be processed, if no record is known to be missing. */
+function completenessReason(view: JobView, progress: Reason<'keepingUp'>): Reason<'processed'> {
+  if (!isCounted(view) || wasCutOff(view)) return 'uncounted';
+  const hasNoneWaiting = progress === 'finished' || progress === 'caught-up';
+  return hasNoneWaiting || view.state === 'stopped' ? 'all' : 'so-far';
+}
+
+/** Only tasks count late and lost records, and their counts end with the process that ran them. */
+function isCounted({ stages, absentTasks }: JobView): boolean {
+  const hasCounts = stages.every(({ counts }) => counts.in !== undefined);
+  return stages.length > 0 && hasCounts && absentTasks === undefined;
+}
+
+/** Its tasks were ended without a last report, and without emitting what they held. */
+function wasCutOff(view: JobView): boolean {
+  return view.state === 'cancelled' && !endedAtSavepoint(view);
 }

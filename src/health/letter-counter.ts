@@ -12,8 +12,6 @@ export interface StoredLetters {
   readonly open: number;
 }
 
-export const NO_LETTERS: StoredLetters = { total: 0, open: 0 };
-
 /** How many letters the first `bytes` of a file have. */
 interface Counted {
   readonly bytes: number;

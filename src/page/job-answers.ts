@@ -3,7 +3,13 @@
  * gives the answer: "no" comes before "unknown", and that before "yes".
  */
 import { humanCount, roughDuration } from '../core/index.ts';
-import { describeAbsentTasks, describeProgress, type JobHealth } from '../health/index.ts';
+import {
+  describeAbsentTasks,
+  describeGaps,
+  describeProgress,
+  describeWaiting,
+  type JobHealth,
+} from '../health/index.ts';
 import { sumOfLate } from '../job/index.ts';
 import { isResting } from '../leader/index.ts';
 import { type Facts, isCurrent, type JobFacts, lateOf } from './facts.ts';
@@ -14,8 +20,6 @@ export type Reply = Omit<Answer, 'question'>;
 
 type Progress = JobHealth['keepingUp']['reason'];
 
-/** An operator with more restarts than this in one attempt is reported as crashing. */
-const RESTARTS_MANY = 100;
 /** The findings of `keepingUp`, worst first. */
 const SEVERITY: readonly Progress[] = [
   'outage',
@@ -31,8 +35,6 @@ const SEVERITY: readonly Progress[] = [
   'caught-up',
   'finished',
 ];
-/** With these, the results are as current as the job is allowed to keep them. */
-const CURRENT: readonly Progress[] = ['caught-up', 'trailing'];
 const PROBLEMS: Partial<Record<Progress, string>> = {
   outage: 'is paused',
   'stale-view': 'has a stale view',
@@ -149,12 +151,15 @@ export function processedReply(facts: Facts): Reply {
   const failed = withReason('failed');
   if (failed) return no(failed, `${failed.view.name} failed`, 'Its results are incomplete');
   if (withReason('dead-letters')) return deadLettersReply(jobs, dropped);
-  const crashing = crashReply(jobs);
-  if (crashing !== null) return crashing;
   const lost = withReason('lost');
   if (lost) {
     const more = `${lost.view.name}: they were deleted before the job could read them`;
     return no(lost, `${humanCount(lost.view.lost ?? 0)} lost at the source`, more);
+  }
+  const skipping = withReason('gaps');
+  if (skipping) {
+    const more = `${skipping.view.name}: a part of its input was gone before it could be read`;
+    return no(skipping, describeGaps(skipping.health), more);
   }
   const late = withReason('late');
   if (late) {
@@ -163,22 +168,39 @@ export function processedReply(facts: Facts): Reply {
     const more = `${late.view.name}: step ${worst?.step}. Raise late=, or handle late records`;
     return no(late, `${humanCount(dropped)} dropped as late`, more);
   }
-  // The user has given up the results of a cancelled job.
-  const uncounted = jobs.find(
-    ({ view, health }) => health.processed.answer === 'unknown' && view.state !== 'cancelled',
-  );
+  const paused = withReason('paused-table');
+  if (paused) {
+    return no(paused, `${paused.view.name} has a paused table`, 'Its changes are not being copied');
+  }
+  const abandoned = withReason('abandoned');
+  if (abandoned) {
+    const { name, state } = abandoned.view;
+    // This is not bad, because the user has asked for it.
+    return {
+      ...no(abandoned, `${name} was ${state}`, 'It left records unprocessed'),
+      isBad: false,
+    };
+  }
+  return noneMissingReply(jobs);
+}
+
+/** For jobs of which no record is known to be missing. */
+function noneMissingReply(jobs: readonly JobFacts[]): Reply {
+  const calm = { isBad: false, about: 'jobs' } as const;
+  const uncounted = jobs.find(({ health }) => health.processed.answer !== 'yes');
   if (uncounted) {
     const more = `No failed record is known, but the counts of ${uncounted.view.name} are incomplete`;
-    return { says: 'Unknown', isBad: false, more, about: 'jobs' };
+    return { ...calm, says: 'Unknown', more };
   }
   const handled = sumOfLate(jobs.flatMap(lateOf), 'handled');
-  const more = handled > 0 ? `; ${humanCount(handled)} late, passed to late() or on_late` : '';
-  const hasInputLeft = jobs.some(
-    (job) => isLive(job) && !CURRENT.includes(job.health.keepingUp.reason),
-  );
-  return hasInputLeft
-    ? { says: 'Not yet', isBad: false, more: `No dead letters so far${more}`, about: 'jobs' }
-    : { says: 'Yes', isBad: false, more: `No dead letters${more}`, about: 'jobs' };
+  const late = handled > 0 ? `; ${humanCount(handled)} late, passed to late() or on_late` : '';
+  const waitingIn = ({ health }: JobFacts): number => health.backlog?.records ?? 0;
+  const unfinished = jobs.filter(({ health }) => health.processed.reason === 'so-far');
+  const busiest = unfinished.toSorted((a, b) => waitingIn(b) - waitingIn(a)).at(0);
+  if (busiest === undefined) return { ...calm, says: 'Yes', more: `No dead letters${late}` };
+  const { view, health } = busiest;
+  const more = `${view.name}: ${describeWaiting(view, health)}${late}`;
+  return { ...calm, says: 'None has failed so far', more };
 }
 
 function deadLettersReply(jobs: readonly JobFacts[], dropped: number): Reply {
@@ -191,17 +213,5 @@ function deadLettersReply(jobs: readonly JobFacts[], dropped: number): Reply {
     isBad: true,
     more: `${view.name}: ${stage === undefined ? 'see its dead letters' : `stage ${stage.name}`}`,
     about: { job: view.job, tab: 'letters' },
-  };
-}
-
-function crashReply(jobs: readonly JobFacts[]): Reply | null {
-  const tasks = jobs.filter(isLive).flatMap((job) => job.tasks);
-  const crashing = tasks.find(({ counts }) => (counts.restarts ?? 0) > RESTARTS_MANY);
-  if (crashing === undefined) return null;
-  return {
-    says: `No, ${crashing.name} keeps crashing`,
-    isBad: true,
-    more: `Its operator has restarted ${humanCount(crashing.counts.restarts)} times`,
-    about: { job: crashing.job, tab: 'log' },
   };
 }

@@ -3,7 +3,7 @@
  * tasks. All texts are formatted here, so that the browser only has to display them.
  */
 import { humanCount, humanPercent, humanRate, roughDuration } from '../core/index.ts';
-import { describeProgress } from '../health/index.ts';
+import { describeGaps, describeProgress } from '../health/index.ts';
 import { planJob, recordsIn, serialWork } from '../job/index.ts';
 import {
   describeLimit,
@@ -21,6 +21,9 @@ import { mirrorRows } from './mirror-rows.ts';
 import { capitalized, sentences } from './sentences.ts';
 import { stepGraph } from './step-graph.ts';
 import type { JobCard, SerialRow, TaskRow } from './view.ts';
+
+/** An operator with more restarts than this in one attempt is reported as crashing. */
+const RESTARTS_MANY = 100;
 
 export function jobCard(facts: JobFacts, at: number): JobCard {
   const { view, tasks, health } = facts;
@@ -62,7 +65,7 @@ export function stateText({ state, submittedAt, startedAt, endedAt }: JobView, a
   return endedAt === null ? state : `${state} ${roughDuration(at - endedAt)} ago`;
 }
 
-function warningOf({ view, health }: JobFacts): string {
+function warningOf({ view, tasks, health }: JobFacts): string {
   const { state, reason, outages, late, lost } = view;
   const dead = health.deadLetters;
   const texts: string[] = [];
@@ -73,7 +76,10 @@ function warningOf({ view, health }: JobFacts): string {
   texts.push(...describeUnfitNodes(view));
   if (dead > 0) texts.push(`${humanCount(dead)} dead ${dead === 1 ? 'letter' : 'letters'}`);
   if (lost !== undefined) texts.push(`${humanCount(lost)} lost at the source`);
+  if (health.gaps > 0) texts.push(describeGaps(health));
   if (late !== undefined) texts.push(`${humanCount(late)} dropped as late`);
+  const crashing = tasks.find(({ counts }) => (counts.restarts ?? 0) > RESTARTS_MANY);
+  if (crashing !== undefined && !isResting(state)) texts.push(`${crashing.name} keeps crashing`);
   return sentences(texts);
 }
 

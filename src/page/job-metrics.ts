@@ -1,7 +1,7 @@
 /** The metrics of whole jobs, which only the leader reports. */
 import { ANSWERS, CHECKS, healthOf, type JobHealth } from '../health/index.ts';
 import type { JobView } from '../leader/index.ts';
-import type { JobLetters } from './job-letters.ts';
+import type { JobLosses } from './job-losses.ts';
 import { gauge, type Metric, type Sample } from './metric-format.ts';
 import type { Answering } from './places.ts';
 
@@ -15,13 +15,13 @@ const checkLabels = {
 const ENDED_JOB_MS = 24 * 3_600_000;
 export async function jobMetrics(
   all: readonly JobView[],
-  { service, cluster, letters }: Answering & { readonly letters: JobLetters },
+  { service, cluster, losses }: Answering & { readonly losses: JobLosses },
   nowMs: number,
 ): Promise<Metric[]> {
   const views = reportedJobs(all, nowMs);
-  letters.keepOnly(views);
+  losses.keepOnly(views);
   const jobs = views.map(async (view) => {
-    return { view, health: healthOf(view, await letters.of(service, view, cluster !== null)) };
+    return { view, health: healthOf(view, await losses.of(service, view, cluster !== null)) };
   });
   return [...stateMetrics(views), ...healthMetrics(await Promise.all(jobs))];
 }

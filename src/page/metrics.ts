@@ -6,7 +6,7 @@
 import type { MemberRow, NodeFigures, PointHealth, PointsRow, Service } from '../api/index.ts';
 import { fault, isFault, releaseVersion, systemClock, withTimeout } from '../core/index.ts';
 import type { JobView } from '../leader/index.ts';
-import { JobLetters } from './job-letters.ts';
+import { JobLosses } from './job-losses.ts';
 import { jobMetrics } from './job-metrics.ts';
 import {
   counter,
@@ -36,7 +36,7 @@ export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
 export async function metricsText(
   node: Answering,
-  letters = new JobLetters(systemClock),
+  losses = new JobLosses(systemClock),
 ): Promise<string> {
   const { service, cluster, name } = node;
   const figures = await service.figures();
@@ -48,7 +48,7 @@ export async function metricsText(
     ...processMetrics(figures),
   ];
   const addJobs = async (jobs: readonly JobView[]): Promise<void> => {
-    metrics.push(...(await jobMetrics(jobs, { ...node, letters }, systemClock.wall())));
+    metrics.push(...(await jobMetrics(jobs, { ...node, losses }, systemClock.wall())));
   };
   if (cluster === null) await addJobs(await service.jobs());
   else {

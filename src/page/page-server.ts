@@ -15,7 +15,7 @@ import * as z from 'zod';
 import { type Clock, fault, type Logger, reasonOf } from '../core/index.ts';
 import { pageDocument } from './document.ts';
 import { type Guard, hostName, refusalOf } from './guard.ts';
-import { JobLetters } from './job-letters.ts';
+import { JobLosses } from './job-losses.ts';
 import { OWN_HEADER } from './own-header.ts';
 import type { Place } from './places.ts';
 import { type RouteOptions, routes, statusOf, TextAnswer } from './routes.ts';
@@ -80,7 +80,7 @@ export async function openPage(options: PageOptions): Promise<OpenPage> {
   const proxies = names.map((name) => `https://${name.toLowerCase().replace(/:443$/, '')}`);
   const guard: Guard = { hosts: hostsOf(host, names), proxies, token, metricsToken };
   const viewer = new Viewer({ place, clock, mayStop, reach });
-  const answers = { ...options, viewer, scrapedLetters: new JobLetters(clock) };
+  const answers = { ...options, viewer, scrapedLosses: new JobLosses(clock) };
   server.on('request', (request, response) => {
     new Exchange({ request, response, guard, answers, html, policy })
       .answer()

@@ -4,7 +4,7 @@ import type { Service } from '../api/index.ts';
 import { type Clock, fault, isFault } from '../core/index.ts';
 import type { Verdict } from '../verify/index.ts';
 import { readCharts } from './charts.ts';
-import type { JobLetters } from './job-letters.ts';
+import type { JobLosses } from './job-losses.ts';
 import { letterInputs, lettersOf } from './letters.ts';
 import { jobLog, searchText, taskLog } from './logs.ts';
 import { METRICS_TYPE, metricsText } from './metrics.ts';
@@ -18,7 +18,7 @@ export interface RouteOptions {
   readonly place: Place;
   readonly viewer: Viewer;
   /** Kept from one scrape to the next. */
-  readonly scrapedLetters: JobLetters;
+  readonly scrapedLosses: JobLosses;
   readonly clock: Clock;
   readonly mayStop: boolean;
   readonly reach: () => string;
@@ -84,8 +84,8 @@ export const routes: Readonly<Record<string, Route>> = {
     const { job: id } = z.object({ job }).parse(given);
     return place.ask(async ({ service }) => new TextAnswer(await letterInputs(service, id)));
   },
-  'GET /metrics': async ({ place, scrapedLetters }) =>
-    new TextAnswer(await place.ask((node) => metricsText(node, scrapedLetters)), METRICS_TYPE),
+  'GET /metrics': async ({ place, scrapedLosses }) =>
+    new TextAnswer(await place.ask((node) => metricsText(node, scrapedLosses)), METRICS_TYPE),
   'GET /api/log': ({ place }, given) => {
     const asked = z.object({
       job,

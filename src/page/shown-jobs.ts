@@ -6,18 +6,18 @@ import { healthOf } from '../health/index.ts';
 import type { JobSpec } from '../job/index.ts';
 import { isResting, type JobView, type TaskView } from '../leader/index.ts';
 import { isCurrent, type JobFacts, type JobsFacts } from './facts.ts';
-import { JobLetters } from './job-letters.ts';
+import { JobLosses } from './job-losses.ts';
 
 /** Ended jobs that are shown beside the live ones. */
 const ENDED_MAX = 6;
 
 export class ShownJobs {
-  readonly #letters: JobLetters;
+  readonly #losses: JobLosses;
   readonly #specs = new Map<string, { readonly version: string; readonly spec: JobSpec }>();
   readonly #endedTasks = new Map<string, readonly TaskView[]>();
 
   constructor(clock: Clock) {
-    this.#letters = new JobLetters(clock);
+    this.#losses = new JobLosses(clock);
   }
 
   /** @param isCluster some files may be out of reach */
@@ -44,7 +44,7 @@ export class ShownJobs {
     if (isResting(state)) this.#endedTasks.set(job, tasks);
     else this.#endedTasks.delete(job);
     const spec = await this.#specOf(service, view);
-    const health = healthOf(view, await this.#letters.of(service, view, isCluster));
+    const health = healthOf(view, await this.#losses.of(service, view, isCluster));
     return { view, tasks, spec, health };
   }
 
@@ -63,7 +63,7 @@ export class ShownJobs {
     for (const known of [this.#specs, this.#endedTasks]) {
       for (const job of known.keys()) if (!shown.has(job)) known.delete(job);
     }
-    this.#letters.keepOnly(views);
+    this.#losses.keepOnly(views);
   }
 }
 

@@ -1,6 +1,6 @@
 /** What the page says about made-up jobs and nodes. */
 import test from 'ava';
-import { healthOf, NO_LETTERS } from '../../src/health/index.ts';
+import { healthOf, NO_LOSSES } from '../../src/health/index.ts';
 import type { JobView, StageView } from '../../src/leader/index.ts';
 import type { ClusterFacts, Facts, JobFacts } from '../../src/page/facts.ts';
 import { viewOf } from '../../src/page/viewer.ts';
@@ -32,7 +32,7 @@ function job(stages: readonly StageView[], view: Partial<JobView> = {}, follow =
   return {
     view: whole,
     tasks: [],
-    health: healthOf(whole, NO_LETTERS),
+    health: healthOf(whole, NO_LOSSES),
     spec: { ...spec, autoscale: false, stages: written },
   };
 }
@@ -140,7 +140,7 @@ test('a job that falls behind is told with its limit and what it needs', (t) => 
   );
   t.like(flow[2], { isLimit: true, working: 99, says: '99% busy', cost: '1.3 ms/record' });
   t.is(view.alarm, 'No, parking is behind');
-  t.like(view.answers[2], { says: 'Not yet', more: 'No dead letters so far', isBad: false });
+  t.like(view.answers[2], { says: 'None has failed so far', isBad: false });
 });
 
 test('a job that waits for an external system shows the reason', (t) => {
@@ -199,7 +199,12 @@ test('late records count as processed only if the job handles them', (t) => {
 test('dead letters and failed jobs are named', (t) => {
   const dead = [stage('source', { in: 9, out: 9 }), stage('clean', { in: 9, dead: 37 })];
   t.is(saysOf([job(dead)])[2], '! No, 37 failed | parking: stage clean');
-  const mended = see([{ ...job(dead), health: healthOf(job(dead).view, { total: 37, open: 0 }) }]);
+  const mended = see([
+    {
+      ...job(dead),
+      health: healthOf(job(dead).view, { letters: { total: 37, open: 0 }, gaps: [] }),
+    },
+  ]);
   t.is(mended.answers[2].says, 'Yes');
   t.like(mended.jobs[0].flow[2], { name: 'clean', dead: 0 });
   const failed = job([], {
@@ -339,7 +344,7 @@ test('a job that is being stopped shows its backlog, and a stopped one does not 
 
 test('dead letters count without the counts of tasks, and files that cannot be read prove nothing', (t) => {
   const suspended = job([stage('source', {}), stage('clean', {})], { state: 'suspended' });
-  const health = healthOf(suspended.view, { total: 1, open: 1 });
+  const health = healthOf(suspended.view, { letters: { total: 1, open: 1 }, gaps: [] });
   t.regex(saysOf([{ ...suspended, health }])[2], /^! No, 1 failed/);
   t.is(healthOf(job(late).view, null).processed.answer, 'unknown');
 });
@@ -351,6 +356,7 @@ test('a paused table of a mirror needs attention', (t) => {
   ];
   const { answers, jobs } = see([job(late, { tables })]);
   t.like(answers[1], { says: 'No, parking has a paused table', more: 'audit is paused' });
+  t.like(answers[2], { says: 'No, parking has a paused table', isBad: true });
   t.like(jobs[0].mirrors, [{ name: 'audit', reason: 'it has no key' }, { lag: '0.4 s' }]);
 });
 
@@ -382,4 +388,40 @@ test('a bounded job whose step hangs is not said to keep up', (t) => {
     saysOf([job(stages, {}, false)])[1],
     'Unknown | Stage work has worked for at least 15 s without finishing a record; 2 records to process',
   );
+});
+
+const drained = [stage('source', { in: 3, out: 3 }), stage('work', { in: 3, out: 3 })];
+const queued = drained.with(1, stage('work', { in: 0, out: 0 }));
+
+test('a skipped gap means that not all records were processed', (t) => {
+  const clean = job(drained);
+  const health = healthOf(clean.view, { ...NO_LOSSES, gaps: ['a.log was replaced'] });
+  t.deepEqual(health.processed, { answer: 'no', reason: 'gaps' });
+  t.regex(saysOf([{ ...clean, health }])[2], /^! No, 1 gap skipped \| parking: /);
+  t.is(see([{ ...clean, health }]).jobs[0].warning, '1 gap skipped.');
+});
+
+test('a job that has ended early has processed all records only if it was drained', (t) => {
+  const answerOf = (stages: readonly StageView[], state: JobView['state']): string =>
+    saysOf([job(stages, { state, endedAt: NOW })])[2];
+  t.is(answerOf(queued, 'cancelled'), 'No, parking was cancelled | It left records unprocessed');
+  t.is(answerOf(late, 'stopped'), 'No, parking was stopped | It left records unprocessed');
+  t.regex(answerOf(drained, 'cancelled'), /^Unknown/);
+  t.regex(answerOf(drained, 'stopped'), /^Yes/);
+});
+
+test('while records wait within the allowed lag, the page says only that none has failed', (t) => {
+  const trailing = job(queued, { lagMs: 2000 });
+  t.deepEqual(trailing.health.processed, { answer: 'yes', reason: 'so-far' });
+  t.is(saysOf([trailing])[2], 'None has failed so far | parking: 3 records to process');
+  t.is(
+    saysOf([job(drained, { lagMs: 2000 })])[2],
+    'None has failed so far | parking: results are 2 s behind',
+  );
+});
+
+test('an operator that keeps restarting is a warning, and proves no missing record', (t) => {
+  const task = { name: 'parking/work[0]', pids: [], rate: 0, counts: { restarts: 101 } };
+  const { answers, jobs } = see([{ ...job(drained), tasks: [task] }]);
+  t.deepEqual([answers[2].says, jobs[0].warning], ['Yes', 'parking/work[0] keeps crashing.']);
 });

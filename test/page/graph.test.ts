@@ -1,7 +1,7 @@
 /** How a job that branches and merges is shown. */
 import test from 'ava';
 import { progressOf } from '../../src/cli/progress.ts';
-import { healthOf, NO_LETTERS } from '../../src/health/index.ts';
+import { healthOf, NO_LOSSES } from '../../src/health/index.ts';
 import { parseJobFile } from '../../src/job/index.ts';
 import { describeLimit, type JobView, type StageView } from '../../src/leader/index.ts';
 import { jobCard } from '../../src/page/job-card.ts';
@@ -32,7 +32,7 @@ const view: JobView = {
 
 test('the web UI draws each edge once, and each sink', (t) => {
   const { flow, branches = [] } = jobCard(
-    { view, spec, tasks: [], health: healthOf(view, NO_LETTERS) },
+    { view, spec, tasks: [], health: healthOf(view, NO_LOSSES) },
     0,
   );
   const rows = [flow, ...branches].map((row) =>

@@ -1,6 +1,6 @@
 /** A job on the simulated site whose health is read as it runs, beside the facts. All times are simulated. */
 import { between, present, type Random, seededRandom, silentLog } from '../../src/core/index.ts';
-import { healthOf, type JobHealth, NO_LETTERS } from '../../src/health/index.ts';
+import { healthOf, type JobHealth, NO_LOSSES } from '../../src/health/index.ts';
 import type { JobSpec } from '../../src/job/index.ts';
 import type { JobView, Leader } from '../../src/leader/index.ts';
 import { JOB, jobOf } from './worker-jobs.ts';
@@ -97,7 +97,7 @@ export class ObservedJob {
       const view = leader?.job(JOB);
       if (!view) continue;
       // The files never show a dead letter here, so the counts alone must prevent a false "yes".
-      const health = healthOf(view, NO_LETTERS);
+      const health = healthOf(view, NO_LOSSES);
       this.readings.push({ at: site.time.now, view, health, downMs: this.#downMs() });
     }
   }

@@ -4,14 +4,15 @@ import type { Service } from '../../api/index.ts';
 import { humanCount, isFault, sleep, warning, warningLine } from '../../core/index.ts';
 import {
   describeAbsentTasks,
+  describeGaps,
   describeProgress,
   healthOf,
   type JobHealth,
   LetterCounter,
-  NO_LETTERS,
-  type StoredLetters,
+  type Losses,
+  NO_LOSSES,
+  readGaps,
 } from '../../health/index.ts';
-import { readWarnings } from '../../job/index.ts';
 import {
   describeAbsentColumn,
   describeUnfitNodes,
@@ -35,15 +36,15 @@ const SIZES_MS = 2000;
 interface StoredFacts {
   /** What the job keeps in HyDFS; null if its files cannot be reached. */
   readonly bytes: number | null;
-  readonly letters: StoredLetters | null;
-  /** What it has skipped because of `onGap`; absent for nothing. */
-  readonly gaps?: readonly string[];
+  readonly losses: Losses | null;
 }
 
-const UNREACHABLE: StoredFacts = { bytes: null, letters: null };
-const NOTHING_STORED: StoredFacts = { bytes: 0, letters: NO_LETTERS };
+const UNREACHABLE: StoredFacts = { bytes: null, losses: null };
+const NOTHING_STORED: StoredFacts = { bytes: 0, losses: NO_LOSSES };
 
-interface ListedJob extends JobView, Omit<StoredFacts, 'letters'> {
+interface ListedJob extends JobView, Pick<StoredFacts, 'bytes'> {
+  /** What it has skipped because of `onGap`; absent for nothing. */
+  readonly gaps?: readonly string[];
   /** The open dead letters that its results lack. */
   readonly deadLetters: number;
   readonly health: JobHealth;
@@ -101,15 +102,14 @@ function delayOf(job: ListedJob): string | null {
 }
 
 function withMissingRecords(
-  { deadLetters, lost, gaps = [], absentColumns = [] }: ListedJob,
+  { deadLetters, lost, health, absentColumns = [] }: ListedJob,
   condition: string | null,
 ): string | null {
   const failed = `${humanCount(deadLetters)} failed ${deadLetters === 1 ? 'record' : 'records'}`;
-  const skipped = `${humanCount(gaps.length)} ${gaps.length === 1 ? 'gap' : 'gaps'} skipped`;
   const texts = [
     ...(deadLetters === 0 ? [] : [failed]),
     ...(lost === undefined ? [] : [`${humanCount(lost)} lost at the source`]),
-    ...(gaps.length === 0 ? [] : [skipped]),
+    ...(health.gaps === 0 ? [] : [describeGaps(health)]),
     ...absentColumns.map(describeAbsentColumn),
     ...(condition === null ? [] : [condition]),
   ];
@@ -169,19 +169,19 @@ async function listed(service: Service, io: Io): Promise<readonly ListedJob[]> {
   late.abort();
   return views.map((view) => {
     const facts = known === null ? UNREACHABLE : (known.get(view.job) ?? NOTHING_STORED);
-    const { letters, ...shown } = facts;
-    const health = healthOf(view, letters);
-    return { ...view, ...shown, deadLetters: health.deadLetters, health };
+    const { bytes, losses } = facts;
+    const health = healthOf(view, losses);
+    const skipped = losses !== null && losses.gaps.length > 0 && { gaps: losses.gaps };
+    return { ...view, bytes, ...skipped, deadLetters: health.deadLetters, health };
   });
 }
 
 async function storedFacts(service: Service): Promise<Map<string, StoredFacts>> {
   const facts = new Map<string, StoredFacts>();
   for (const { job, bytes, hasLetters, hasWarnings } of await service.sizes()) {
-    const letters = hasLetters ? await new LetterCounter(job).count(service) : NO_LETTERS;
-    const warnings = hasWarnings ? await readWarnings(service, job) : [];
-    const gaps = warnings.filter(({ isGap }) => isGap).map(({ message }) => message);
-    facts.set(job, { bytes, letters, ...(gaps.length > 0 && { gaps }) });
+    const letters = hasLetters ? await new LetterCounter(job).count(service) : NO_LOSSES.letters;
+    const gaps = hasWarnings ? await readGaps(service, job) : [];
+    facts.set(job, { bytes, losses: { letters, gaps } });
   }
   return facts;
 }

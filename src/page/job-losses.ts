@@ -1,7 +1,7 @@
-/** A cache of the number of each job's stored dead letters, for the web UI and the metrics. */
+/** A cache of each job's stored dead letters and gaps, for the web UI and the metrics. */
 import type { Service } from '../api/index.ts';
 import type { Clock } from '../core/index.ts';
-import { LetterCounter, type StoredLetters } from '../health/index.ts';
+import { LetterCounter, type Losses, readGaps } from '../health/index.ts';
 import { type JobView, sumCounts } from '../leader/index.ts';
 import { ViewPart } from './view-part.ts';
 
@@ -17,13 +17,13 @@ interface Entry {
 }
 
 interface Count {
-  readonly letters: StoredLetters;
+  readonly losses: Losses;
   /** What the leader said of the job when the count began. */
   readonly version: string;
   readonly at: number;
 }
 
-export class JobLetters {
+export class JobLosses {
   readonly #clock: Clock;
   readonly #jobs = new Map<string, Entry>();
 
@@ -32,20 +32,30 @@ export class JobLetters {
   }
 
   /** Null if the files have not been read in time. @param isCluster some files may be out of reach */
-  async of(service: Service, view: JobView, isCluster: boolean): Promise<StoredLetters | null> {
+  async of(service: Service, view: JobView, isCluster: boolean): Promise<Losses | null> {
     const entry = this.#entryOf(view.job);
-    const { dead = 0 } = sumCounts(view.stages.map(({ counts }) => counts));
-    const version = `${view.state} ${dead} ${view.retried}`;
+    const { dead = 0, warnings = 0 } = sumCounts(view.stages.map(({ counts }) => counts));
+    const version = `${view.state} ${view.endedAt} ${dead} ${warnings} ${view.retried}`;
     const at = this.#clock.now();
     const { latest, counter, part } = entry;
-    if (latest?.version === version && at - latest.at < REFRESH_MS) return latest.letters;
+    if (latest?.version === version) {
+      // The files of an ended job change only when its open letters are dismissed.
+      const isFinal = view.endedAt !== null && latest.losses.letters.open === 0;
+      if (isFinal || at - latest.at < REFRESH_MS) return latest.losses;
+    }
     const count = async (): Promise<Count> => {
-      return { letters: await counter.count(service), version, at };
+      const [letters, gaps] = await Promise.all([
+        counter.count(service),
+        readGaps(service, view.job),
+      ]);
+      return { losses: { letters, gaps }, version, at };
     };
     entry.latest = isCluster ? ((await part.get(count))?.value ?? null) : await count();
-    // An older count still proves that there are letters, but not that there are none.
-    const isCurrent = entry.latest?.version === version && at - entry.latest.at < 2 * REFRESH_MS;
-    return isCurrent || entry.latest?.letters.total ? (entry.latest?.letters ?? null) : null;
+    if (entry.latest === null) return null;
+    // An older count still proves that there are losses, but not that there are none.
+    const { losses } = entry.latest;
+    const isCurrent = entry.latest.version === version && at - entry.latest.at < 2 * REFRESH_MS;
+    return isCurrent || losses.letters.total > 0 || losses.gaps.length > 0 ? losses : null;
   }
 
   /** Drops what is known of all other jobs. */
