@@ -5,12 +5,16 @@ import type { JobHealth } from '../health/index.ts';
 import { type JobSpec, type LateCount, lateCounts } from '../job/index.ts';
 import type { JobView, TaskView } from '../leader/index.ts';
 
-export interface JobFacts {
+/** What the answers at the top of the web UI need of a job. */
+export interface JobStatus {
   readonly view: JobView;
-  readonly tasks: readonly TaskView[];
   /** Null for one that cannot be read. */
   readonly spec: JobSpec | null;
   readonly health: JobHealth;
+}
+
+export interface JobFacts extends JobStatus {
+  readonly tasks: readonly TaskView[];
   /** The tables, views and outputs of its queries; absent until they are known. */
   readonly costs?: readonly ViewCost[] | undefined;
 }
@@ -28,6 +32,8 @@ export interface JobsFacts {
   readonly jobs: readonly JobFacts[];
   /** Ended jobs that are not shown. */
   readonly more: number;
+  /** Those of them that are the latest of their name, and so count for the answers. */
+  readonly unshown: readonly JobStatus[];
 }
 
 export interface JobsMissing {

@@ -12,7 +12,7 @@ import {
 } from '../health/index.ts';
 import { sumOfLate } from '../job/index.ts';
 import { isResting } from '../leader/index.ts';
-import { type Facts, isCurrent, type JobFacts, lateOf } from './facts.ts';
+import { type Facts, isCurrent, type JobStatus, lateOf } from './facts.ts';
 import { capitalized } from './sentences.ts';
 import type { Answer } from './view.ts';
 
@@ -42,14 +42,14 @@ const PROBLEMS: Partial<Record<Progress, string>> = {
   'paused-table': 'has a paused table',
 };
 
-export function isLive({ view }: JobFacts): boolean {
+export function isLive({ view }: JobStatus): boolean {
   return !isResting(view.state);
 }
 
 /** A job says nothing about the present once a later one has its name. */
-function currentJobs({ jobs }: Facts): JobFacts[] {
-  const views = jobs.map(({ view }) => view);
-  return jobs.filter((job) => isLive(job) || isCurrent(job.view, views));
+function currentJobs({ jobs, unshown }: Facts): JobStatus[] {
+  const views = [...jobs, ...unshown].map(({ view }) => view);
+  return [...jobs.filter((job) => isLive(job) || isCurrent(job.view, views)), ...unshown];
 }
 
 /** For "Is it running?"; null if no job has failed. The cause is on the job's card. */
@@ -84,7 +84,7 @@ export function interruptionReply({ jobs }: Facts): Reply | null {
 }
 
 export function keepingUpReply(facts: Facts): Reply {
-  const severityOf = ({ health }: JobFacts): number => SEVERITY.indexOf(health.keepingUp.reason);
+  const severityOf = ({ health }: JobStatus): number => SEVERITY.indexOf(health.keepingUp.reason);
   const jobs = expectedToKeepUp(facts).toSorted(
     (a, b) =>
       severityOf(a) - severityOf(b) ||
@@ -113,7 +113,7 @@ export function keepingUpReply(facts: Facts): Reply {
  * The live jobs, and those that wait to be resumed. Beside live jobs, a bounded one that has halted
  * says nothing about keeping up. A job that has ended for good counts only if it was the last.
  */
-function expectedToKeepUp(facts: Facts): JobFacts[] {
+function expectedToKeepUp(facts: Facts): JobStatus[] {
   const jobs = currentJobs(facts);
   const hasLiveJob = jobs.some(isLive);
   const lastEnd = Math.max(...jobs.map(({ view }) => view.endedAt ?? 0));
@@ -127,7 +127,7 @@ function expectedToKeepUp(facts: Facts): JobFacts[] {
 }
 
 /** Only a failure is bad, because the user has asked for the rest. */
-function haltedReply({ view: { job, name, state } }: JobFacts): Reply {
+function haltedReply({ view: { job, name, state } }: JobStatus): Reply {
   if (state === 'failed') {
     const more = `The backlog of ${name} is not measured until it resumes`;
     return { says: 'No, input is not being read', isBad: true, more, about: { job, tab: 'tasks' } };
@@ -141,9 +141,9 @@ function haltedReply({ view: { job, name, state } }: JobFacts): Reply {
 
 export function processedReply(facts: Facts): Reply {
   const jobs = currentJobs(facts);
-  const withReason = (reason: JobHealth['processed']['reason']): JobFacts | undefined =>
+  const withReason = (reason: JobHealth['processed']['reason']): JobStatus | undefined =>
     jobs.find(({ health }) => health.processed.reason === reason);
-  const no = ({ view }: JobFacts, says: string, more: string): Reply => {
+  const no = ({ view }: JobStatus, says: string, more: string): Reply => {
     return { says: `No, ${says}`, isBad: true, more, about: { job: view.job, tab: 'tasks' } };
   };
   const dropped = jobs.reduce((sum, { view }) => sum + (view.late ?? 0), 0);
@@ -185,7 +185,7 @@ export function processedReply(facts: Facts): Reply {
 }
 
 /** For jobs of which no record is known to be missing. */
-function noneMissingReply(jobs: readonly JobFacts[]): Reply {
+function noneMissingReply(jobs: readonly JobStatus[]): Reply {
   const calm = { isBad: false, about: 'jobs' } as const;
   const uncounted = jobs.find(({ health }) => health.processed.answer !== 'yes');
   if (uncounted) {
@@ -194,7 +194,7 @@ function noneMissingReply(jobs: readonly JobFacts[]): Reply {
   }
   const handled = sumOfLate(jobs.flatMap(lateOf), 'handled');
   const late = handled > 0 ? `; ${humanCount(handled)} late, passed to late() or on_late` : '';
-  const waitingIn = ({ health }: JobFacts): number => health.backlog?.records ?? 0;
+  const waitingIn = ({ health }: JobStatus): number => health.backlog?.records ?? 0;
   const unfinished = jobs.filter(({ health }) => health.processed.reason === 'so-far');
   const busiest = unfinished.toSorted((a, b) => waitingIn(b) - waitingIn(a)).at(0);
   if (busiest === undefined) return { ...calm, says: 'Yes', more: `No dead letters${late}` };
@@ -203,7 +203,7 @@ function noneMissingReply(jobs: readonly JobFacts[]): Reply {
   return { ...calm, says: 'None has failed so far', more };
 }
 
-function deadLettersReply(jobs: readonly JobFacts[], dropped: number): Reply {
+function deadLettersReply(jobs: readonly JobStatus[], dropped: number): Reply {
   const sum = jobs.reduce((total, { health }) => total + health.deadLetters, 0);
   const [{ view }] = jobs.toSorted((a, b) => b.health.deadLetters - a.health.deadLetters);
   const stage = view.stages.find(({ counts }) => (counts.dead ?? 0) > 0);

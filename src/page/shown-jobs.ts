@@ -1,11 +1,11 @@
-/** The jobs that the web UI shows, with their tasks and specs. Whatever rarely changes is cached. */
+/** The jobs that the web UI shows, and the health of those that it has no room for. Whatever rarely changes is cached. */
 
 import type { Service } from '../api/index.ts';
 import type { Clock } from '../core/index.ts';
 import { healthOf } from '../health/index.ts';
 import type { JobSpec } from '../job/index.ts';
 import { isResting, type JobView, type TaskView } from '../leader/index.ts';
-import { isCurrent, type JobFacts, type JobsFacts } from './facts.ts';
+import { isCurrent, type JobFacts, type JobStatus, type JobsFacts } from './facts.ts';
 import { JobLosses } from './job-losses.ts';
 
 /** Ended jobs that are shown beside the live ones. */
@@ -29,11 +29,14 @@ export class ShownJobs {
       ...live.toSorted((a, b) => a.submittedAt - b.submittedAt),
       ...ended.slice(0, ENDED_MAX),
     ];
-    this.#keepOnly(shown);
-    return {
-      jobs: await Promise.all(shown.map((view) => this.factsOf(service, view, isCluster))),
-      more: Math.max(0, ended.length - ENDED_MAX),
-    };
+    const older = ended.slice(ENDED_MAX);
+    const current = older.filter((view) => isCurrent(view, all));
+    this.#keepOnly([...shown, ...current]);
+    const [jobs, unshown] = await Promise.all([
+      Promise.all(shown.map((view) => this.factsOf(service, view, isCluster))),
+      Promise.all(current.map((view) => this.#statusOf(service, view, isCluster))),
+    ]);
+    return { jobs, more: older.length, unshown };
   }
 
   /** Also for a job that is not shown. */
@@ -43,9 +46,13 @@ export class ShownJobs {
     const tasks = known ?? (await service.tasks(job));
     if (isResting(state)) this.#endedTasks.set(job, tasks);
     else this.#endedTasks.delete(job);
+    return { ...(await this.#statusOf(service, view, isCluster)), tasks };
+  }
+
+  async #statusOf(service: Service, view: JobView, isCluster: boolean): Promise<JobStatus> {
     const spec = await this.#specOf(service, view);
     const health = healthOf(view, await this.#losses.of(service, view, isCluster));
-    return { view, tasks, spec, health };
+    return { view, spec, health };
   }
 
   /** Null for a spec that this release cannot read. An update replaces the spec of a job. */

@@ -169,7 +169,8 @@ export class Viewer {
   async #jobsOf(service: Service): Promise<JobsFacts & Pick<Facts, 'jobsMissing'>> {
     const reply = await this.#jobsPart.get(() => this.#jobs.ask(service, true));
     const { problem: reason } = this.#jobsPart;
-    if (reply === null) return { jobs: [], more: 0, jobsMissing: { lastAt: null, reason } };
+    if (reply === null)
+      return { jobs: [], more: 0, unshown: [], jobsMissing: { lastAt: null, reason } };
     const isOld = this.#options.clock.wall() - reply.at > JOBS_OLD_MS;
     return { ...reply.value, jobsMissing: isOld ? { lastAt: reply.at, reason } : null };
   }

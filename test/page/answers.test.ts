@@ -39,7 +39,16 @@ function job(stages: readonly StageView[], view: Partial<JobView> = {}, follow =
 
 function see(jobs: readonly JobFacts[], more: Partial<Facts> = {}) {
   const alone = { cluster: null, diskFree: 212 * 2 ** 30, jobsMissing: null };
-  return viewOf({ at: NOW, from: 'here', jobs, more: 0, mayStop: false, ...alone, ...more });
+  return viewOf({
+    at: NOW,
+    from: 'here',
+    jobs,
+    more: 0,
+    unshown: [],
+    mayStop: false,
+    ...alone,
+    ...more,
+  });
 }
 
 function saysOf(jobs: readonly JobFacts[], more: Partial<Facts> = {}): string[] {

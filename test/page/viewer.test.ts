@@ -86,3 +86,44 @@ test('the spec of a job is read once, and again after an update', async (t) => {
   view.events.push({ kind: 'job-updated', at: 5 });
   t.deepEqual([await specOf(), await specOf()], [2, 2]);
 });
+
+/** The answers for a job named `old`, after which six clean jobs with other names have finished. */
+async function answersAfter(old: object, warnings = ''): Promise<string[]> {
+  const stages = [{ stage: 0, name: 'source', tasks: 1, done: 1, counts: { in: 1 } }];
+  const finished = (name: string, at: number): object => {
+    const times = { submittedAt: at, endedAt: at };
+    return { job: name, name, state: 'finished', stages, events: [], ...times };
+  };
+  const later = [1, 2, 3, 4, 5, 6].map((at) => finished(`clean${at}`, at));
+  const service = {
+    jobs: async () => [{ ...finished('old', 0), ...old }, ...later],
+    tasks: async () => [],
+    spec: async () => null,
+    list: async (name: string) => (name === 'jobs/old/warnings' ? [{ name }] : []),
+    async *read() {
+      yield Buffer.from(warnings);
+    },
+  };
+  const place = {
+    ask: (body: (node: unknown) => unknown) => body({ service, cluster: null, name: address }),
+    revision: async () => null,
+    diskFree: async () => null,
+  };
+  const viewer = new Viewer({ place, clock: hastyClock(), mayStop: false, reach: () => '' });
+  const { answers } = await viewer.view();
+  return answers.slice(1, 3).map(({ says }) => says);
+}
+
+test('a job counts for the answers until its name is reused, even if it is not shown', async (t) => {
+  const stages = [{ stage: 0, name: 'source', counts: { in: 1, dead: 1 } }];
+  t.deepEqual(await answersAfter({ stages }), ['Yes', 'No, 1 failed']);
+  t.deepEqual(await answersAfter({ stages, name: 'clean1' }), ['Yes', 'Yes']);
+  t.like(await answersAfter({ state: 'suspended', endedAt: null }), ['No, old is suspended']);
+});
+
+test('gaps are read from the warnings of a job, and other notes are not gaps', async (t) => {
+  const note = { topic: 'a', message: 'a.log was replaced', isNote: true };
+  const stored = (warning: object): string => `${JSON.stringify(warning)}\n`;
+  t.is((await answersAfter({}, stored({ ...note, isGap: true })))[1], 'No, 1 gap skipped');
+  t.is((await answersAfter({}, stored(note)))[1], 'Yes');
+});
