@@ -19,7 +19,7 @@ function mirrorSpec(): JobSpec {
     ],
     stages: [{ ...spec.stages[0], part }],
     sink: { ...spec.sink, file: 'sqlite:copy.db/orders', apply: true, connector: {} },
-  } as unknown as JobSpec;
+  } as JobSpec;
 }
 
 /** The source has read all that it had, and its oldest unacknowledged record has this age. */
@@ -29,7 +29,7 @@ function stateWith(unackedMs: number, counts: object): string | undefined {
     [taskKey(0, 0), { gauge: gaugeOf(unackedMs) }],
     [taskKey(1, 0), { gauge: gaugeOf(0) }],
   ]);
-  const run = { plan: planJob('copy', mirrorSpec()), attempts } as unknown as JobRun;
+  const run = { plan: planJob('copy', mirrorSpec()), attempts } as JobRun;
   return viewMirroredTables(run, true).tables?.[0].state;
 }
 

@@ -5,7 +5,7 @@ The rules are those of `src/connectors/sql/table-owner.ts`:
 1. A job that holds all rows of a table becomes its *owner* with its first batch, and fails once another job has.
 2. A rebuild, a new version or a job from a savepoint takes a table only from the jobs that it continues.
 3. The first batch of a new version also stops the writers that it replaces, even if they only add rows.
-4. A scheduled load leaves a *mark*: the number of its run, its first writer, and whether the table is known to have rows.
+4. A scheduled load leaves a *mark*: its run, that run's first writer, and whether the table is known to have rows.
 """
 
 from __future__ import annotations
