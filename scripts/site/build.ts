@@ -13,6 +13,7 @@ import {
 import { dirname, join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { parse, stringify, type TomlTable } from 'smol-toml';
+import { searchedPages } from '../../src/manual/index.ts';
 import { navigation, siteFiles } from './pages.ts';
 
 function writeProject(project: string, workerShim: string): void {
@@ -32,7 +33,8 @@ function replaceSearchWorker(site: string): void {
   const name = readdirSync(workers).find((each) => /^search\..*\.js$/.test(each));
   if (name === undefined) throw new Error(`the generator wrote no search worker in ${workers}`);
   const entryPoints = [join(import.meta.dirname, 'search-worker.ts')];
-  buildSync({ entryPoints, bundle: true, outfile: join(workers, name) });
+  const define = { SEARCHED_PAGES: JSON.stringify(searchedPages()) };
+  buildSync({ entryPoints, define, bundle: true, outfile: join(workers, name) });
 }
 
 const [site, workerShim] = process.argv.slice(2);

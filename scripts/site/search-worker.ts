@@ -2,6 +2,7 @@
  * The web worker behind the search dialog. It speaks the protocol of Zensical's own worker, which is not documented,
  * so the browser test of the site must pass after an upgrade of the generator.
  */
+import type { Page } from '../../src/manual/search/sections.ts';
 import { type IndexItem, SiteSearch } from './site-search.ts';
 
 const MESSAGE = { setup: 0, ready: 1, query: 2, result: 3 } as const;
@@ -16,11 +17,14 @@ declare const self: {
   postMessage(message: unknown): void;
 };
 
-let search = new SiteSearch([]);
+/** `build.ts` supplies them. */
+declare const SEARCHED_PAGES: Page[];
+
+let search = new SiteSearch([], []);
 
 self.onmessage = ({ data: request }) => {
   if (request.type === MESSAGE.setup) {
-    search = new SiteSearch(request.data.items);
+    search = new SiteSearch(SEARCHED_PAGES, request.data.items);
     self.postMessage({ type: MESSAGE.ready });
     return;
   }

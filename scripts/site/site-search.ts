@@ -1,13 +1,18 @@
-/** Searches the generator's index with the ranking of `rainstorm help WORD`, and completes words as they are typed. */
+/**
+ * Searches the site. The manual is ranked from its Markdown, exactly as by `rainstorm help WORD`, and the generator's
+ * index supplies only the excerpts. The pages that the command does not search, such as the error codes, follow it.
+ */
 import { suggest } from '../../src/job/suggest.ts';
-import { type RankedPassage, rank } from '../../src/manual/ranking.ts';
-import { patternsOf, significantWords } from '../../src/manual/search-terms.ts';
+import { SearchIndex } from '../../src/manual/search/ranking.ts';
+import type { Page } from '../../src/manual/search/sections.ts';
+import { stemmed, WORD } from '../../src/manual/search/stems.ts';
+import type { Term } from '../../src/manual/search/terms.ts';
 
-/** A section of a page. Its title and text are HTML, and its path starts with the tab and the page. */
+/** A section of a page. Its title and text are HTML, and its location is `PAGE.html#ANCHOR`. */
 export interface IndexItem {
+  readonly location: string;
   readonly title: string;
   readonly text: string;
-  readonly path: readonly string[];
 }
 
 /** Offsets in the HTML of a section. `value` is the length to underline. */
@@ -24,88 +29,107 @@ export interface Result {
   ranges(): Range[];
 }
 
-interface Passage extends RankedPassage {
-  readonly id: number;
-  readonly offset: number;
-}
-
 const PASSAGE_START = /(?=<(?:p|li|pre)>)|(?<=<\/(?:p|pre|ul|ol)>)/;
 const MARKUP = /<[^>]*>|&#?\w+;/g;
-const WORD = /[\w.$-]*\w/g;
-const NAME = /[a-z]\w*/g;
 
 export class SiteSearch {
   readonly #items: readonly IndexItem[];
-  readonly #passages: Passage[];
-  readonly #allText: string;
-  /** The most frequent first. */
-  readonly #vocabulary: string[];
+  /** The positions of each page's sections in the index. */
+  readonly #ids = new Map<string, number[]>();
+  readonly #manual: SearchIndex;
+  readonly #manualText: string;
+  readonly #others: SearchIndex;
+  readonly #othersText: string;
 
-  constructor(items: readonly IndexItem[]) {
+  constructor(manual: readonly Page[], items: readonly IndexItem[]) {
     this.#items = items;
-    this.#passages = items.flatMap(passagesOf);
-    this.#allText = blankMarkup(items.map(({ title, text }) => `${title} ${text}`).join(' '));
-    const counts = new Map<string, number>();
-    for (const name of this.#allText.toLowerCase().match(NAME) ?? [])
-      counts.set(name, (counts.get(name) ?? 0) + 1);
-    this.#vocabulary = [...counts].sort(([, a], [, b]) => b - a).map(([name]) => name);
+    for (const [id, { location }] of items.entries()) {
+      const topic = location.split('.')[0];
+      this.#ids.set(topic, [...(this.#ids.get(topic) ?? []), id]);
+    }
+    const others: Page[] = [];
+    for (const [topic, ids] of this.#ids) {
+      if (manual.some((page) => page.topic === topic)) continue;
+      const markdown = ids.map((id) => markdownOf(items[id])).join('\n');
+      others.push({ topic, kind: 'reference', markdown });
+    }
+    this.#manual = new SearchIndex(manual, suggest);
+    this.#manualText = textOf(manual);
+    this.#others = new SearchIndex(others, suggest);
+    this.#othersText = textOf(others);
   }
 
   /** The sections that have any of the words, best first. `input` is HTML. */
   find(input: string): Result[] {
-    const typed = plainText(input).toLowerCase();
-    const significant = significantWords(typed);
-    const query = typed.replace(WORD, (word) =>
-      significant.includes(word) ? this.#corrected(word) : word,
-    );
-    const results = new Map<number, Result>();
-    for (const { id, offset } of rank(this.#passages, query)) {
-      if (results.has(id)) continue;
-      results.set(id, { id, ranges: () => rangesOf(this.#items[id].text, offset, query) });
-    }
-    return [...results.values()];
+    const query = oneLine(input).toLowerCase();
+    const manual = this.#results(this.#manual, query);
+    const others = this.#results(this.#others, query);
+    // As when the reader has pasted an error's code or message.
+    const isQuotedFromOthers =
+      this.#othersText.includes(query) && !this.#manualText.includes(query);
+    return isQuotedFromOthers ? [...others, ...manual] : [...manual, ...others];
   }
 
-  /** A word that the manual lacks is split into its parts, completed, or read as a typo. */
-  #corrected(word: string): string {
-    const spellings = [word, word.replaceAll('_', '-')];
-    const known = spellings.find((each) =>
-      patternsOf(each).some((pattern) => pattern.test(this.#allText)),
-    );
-    if (known !== undefined) return known;
-    const completed = this.#vocabulary.find((name) => name.startsWith(word));
-    if (completed !== undefined) return completed;
-    const parts = word.match(/[a-z0-9]+/g) ?? [];
-    if (parts[0] !== word) return parts.map((part) => this.#corrected(part)).join(' ');
-    const similar = this.#vocabulary.filter((name) => name[0] === word[0]);
-    return suggest(word, similar) ?? word;
+  #results(index: SearchIndex, query: string): Result[] {
+    const { terms, matches } = index.find(query);
+    return matches.flatMap(({ section }) => {
+      const id = this.#ids.get(section.page.topic)?.[section.position];
+      return id === undefined ? [] : [{ id, ranges: () => rangesOf(this.#items[id].text, terms) }];
+    });
   }
 }
 
-function passagesOf({ title, text, path }: IndexItem, id: number): Passage[] {
-  const heading = plainText(title);
-  const section = { heading, pageTitle: path[1] ?? heading, isList: path[0] === 'Reference' };
-  const passages: Passage[] = [];
+function markdownOf({ title, text }: IndexItem): string {
+  const paragraphs = text.split(PASSAGE_START).map(oneLine);
+  // The indent keeps a comment of an example from becoming a heading.
+  return [`# ${oneLine(title)}`, ...paragraphs].join('\n\n ');
+}
+
+function textOf(pages: readonly Page[]): string {
+  const markdown = pages.map((page) => page.markdown).join(' ');
+  return markdown.toLowerCase().replace(/\s+/g, ' ');
+}
+
+function rangesOf(html: string, terms: readonly Term[]): Range[] {
+  const words = [...blankMarkup(html).matchAll(WORD)];
+  const stems = words.map(([word]) => stemmed(word));
+  const spellings = terms.flat().map((spelling) => spelling.stems);
+  const offset = bestOffset(html, terms);
+  const ranges: Range[] = [];
+  for (const [i, { index: start }] of words.entries()) {
+    const isCovered = start < (ranges.at(-1)?.end ?? offset);
+    if (isCovered) continue;
+    const lengths = spellings.map((spelling) => matchedWords(stems, i, spelling));
+    const length = Math.max(...lengths);
+    if (length === 0) continue;
+    const last = words[i + length - 1];
+    const end = last.index + last[0].length;
+    ranges.push({ start, end, value: end - start });
+  }
+  return ranges;
+}
+
+/** The number of words in `spelling` if it occurs at this position of `stems`, and otherwise 0. */
+function matchedWords(stems: readonly string[], position: number, spelling: string): number {
+  const count = spelling.match(WORD)?.length ?? 0;
+  return stems.slice(position, position + count).join('') === spelling ? count : 0;
+}
+
+/** Where the first of the passages with the most terms starts. */
+function bestOffset(html: string, terms: readonly Term[]): number {
+  let best = { offset: 0, count: 0 };
   let offset = 0;
-  for (const html of text.split(PASSAGE_START)) {
-    const isExample = html.startsWith('<pre>');
-    passages.push({ id, offset, section, text: plainText(html), subject: '', isExample });
-    offset += html.length;
+  for (const passage of html.split(PASSAGE_START)) {
+    const text = stemmed(oneLine(passage));
+    const found = terms.filter((term) => term.some(({ stems }) => text.includes(stems)));
+    if (found.length > best.count) best = { offset, count: found.length };
+    offset += passage.length;
   }
-  return passages;
+  return best.offset;
 }
 
-function rangesOf(html: string, offset: number, query: string): Range[] {
-  const text = blankMarkup(html);
-  const sources = patternsOf(query).map((pattern) => pattern.source);
-  const matches = [...text.matchAll(new RegExp(sources.join('|'), 'gi'))];
-  return matches
-    .filter(({ index }) => index >= offset)
-    .map(({ index, 0: { length } }) => ({ start: index, end: index + length, value: length }));
-}
-
-function plainText(html: string): string {
-  return html.replace(MARKUP, ' ');
+function oneLine(html: string): string {
+  return html.replace(MARKUP, ' ').replace(/\s+/g, ' ').trim();
 }
 
 /** Keeps the offsets of the text. */

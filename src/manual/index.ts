@@ -5,12 +5,13 @@
  *
  * To add a page, write TOPIC.md here and list it in `topics.ts` and in this folder's README. Use only
  * the Markdown that `markdown.ts` parses. `test/manual/examples.ts` describes how to write an example
- * so that the tests run it.
+ * so that the tests run it. Name a section for its task, since the search weighs headings most, and
+ * add everyday words for a term to `search/synonyms.ts`.
  */
 export { errorPage, isErrorCode } from './error-pages.ts';
 export { type Block, parseBlocks } from './markdown.ts';
 export { renderPage, wrap } from './render.ts';
-export { searchManual } from './search.ts';
+export { searchedPages, searchManual } from './search/results.ts';
 export {
   groups,
   type HelpName,

@@ -76,7 +76,7 @@ test("a question in a newcomer's words leads to the guide that answers it", asyn
   const guides = {
     'what happens to my table if I run this again?': 'change-a-job',
     'is it exactly once': 'concepts',
-    'late data': 'sql-time',
+    'late data': 'event-time',
     'unit test': 'projects',
     'how do I pause a job': 'production',
     nightly: 'nightly-loads',
@@ -98,7 +98,7 @@ test("a question in a newcomer's words leads to the guide that answers it", asyn
     units: 'commands',
     KMS: 's3',
     RDS: 'postgres',
-    'stuck step': 'monitoring',
+    'stuck step': 'dead-letters',
     'change a job': 'change-a-job',
   };
   for (const [query, guide] of Object.entries(guides)) {

@@ -7,11 +7,11 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { adaptMarkdown } from '../../scripts/site/pages.ts';
 import { SiteSearch } from '../../scripts/site/site-search.ts';
-import { topics } from '../../src/manual/index.ts';
+import { searchedPages, topics } from '../../src/manual/index.ts';
 import { openBrowser, whyNoBrowser } from '../helpers/browser.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
-import { OPERATOR_QUESTIONS } from './operator-questions.ts';
+import { firstHeadings, OPERATOR_QUESTIONS } from './operator-questions.ts';
 
 const SITE = join(projectRoot, 'dist/docs');
 /** The first build also installs the generator. */
@@ -66,7 +66,7 @@ test('the site spells out a link that it cannot follow, and keeps code and place
 
 test('the search answers questions, other forms of a word, identifiers and typos', (t) => {
   const { items } = JSON.parse(readFileSync(join(SITE, 'search.json'), 'utf8'));
-  const search = new SiteSearch(items);
+  const search = new SiteSearch(searchedPages(), items);
   const bestPages = (query: string): string[] =>
     search
       .find(query)
@@ -79,8 +79,8 @@ test('the search answers questions, other forms of a word, identifiers and typos
     'retrying failed records': 'dead-letters',
     'why is my job stuck': 'monitoring',
     'kafka zzyzx': 'kafka',
-    '--keep-state': 'change-a-job',
-    keep_state: 'change-a-job',
+    '--keep-state': 'commands',
+    keep_state: 'commands',
     SOURCE_NO_M: 'errors',
     'rainstorm.csv()': 'api',
     watermar: 'event-time',
@@ -88,10 +88,10 @@ test('the search answers questions, other forms of a word, identifiers and typos
   };
   for (const [query, page] of Object.entries(answers))
     t.true(bestPages(query).includes(page), `${query}: ${bestPages(query)}`);
-  for (const [question, heading] of Object.entries(OPERATOR_QUESTIONS)) {
+  for (const question of Object.keys(OPERATOR_QUESTIONS)) {
     const best = search.find(question).slice(0, 3);
     const titles = best.map(({ id }) => items[id].title);
-    t.true(titles.includes(heading), `${question}: ${titles.join(' | ')}`);
+    t.deepEqual(titles, firstHeadings(question), `the command agrees on: ${question}`);
   }
   for (const query of ['zzyzx', '', '(*']) t.deepEqual(bestPages(query), [], query);
 });
