@@ -17,6 +17,9 @@ import {
 import type { Answer } from './view.ts';
 import { leaderlessFiles, leaderlessText, livingVoters, majorityOf, votersText } from './voters.ts';
 
+/** Missing job status is bad only after this long, so that an election causes no alarm. */
+const JOBS_ALARM_MS = 10_000;
+
 export function answersOf(facts: Facts): Answer[] {
   return [
     { question: 'Is it running?', ...runningReply(facts) },
@@ -65,7 +68,7 @@ function ifJobsKnown(facts: Facts, answer: (facts: Facts) => Reply): Reply {
 /** A cluster that cannot run jobs matters more than one job's failure. */
 function runningReply(facts: Facts): Reply {
   const reply = nodesReply(facts);
-  if (reply.isBad) return reply;
+  if (reply.isBad || facts.jobsMissing !== null) return reply;
   return failureReply(facts) ?? interruptionReply(facts) ?? reply;
 }
 
@@ -94,7 +97,8 @@ function nodesReply({ cluster, jobs, jobsMissing, at }: Facts): Reply {
   }
   if (jobsMissing !== null) {
     const more = `The leader ${control.leader} is not reporting job status`;
-    return { says: 'Unknown', isBad: true, more, about };
+    const isBad = jobsMissing.lastAt === null || at - jobsMissing.lastAt > JOBS_ALARM_MS;
+    return { says: 'Unknown', isBad, more, about };
   }
   const gone = present.filter(({ status }) => status === 'dead');
   const all = living.length === present.length;

@@ -8,7 +8,7 @@ import { type Clock, reasonOf, sleep } from '../core/index.ts';
 
 export interface Answered<T> {
   readonly value: T;
-  /** Milliseconds since 1970. */
+  /** When it was asked for, in milliseconds since 1970. The value may be as old as that. */
   readonly at: number;
 }
 
@@ -45,9 +45,9 @@ export class ViewPart<T> {
   }
 
   async #ask(ask: () => Promise<T>): Promise<void> {
+    const at = this.#options.clock.wall();
     try {
-      const value = await ask();
-      this.#last = { value, at: this.#options.clock.wall() };
+      this.#last = { value: await ask(), at };
       this.#problem = '';
     } catch (error) {
       this.#problem = reasonOf(error);

@@ -26,11 +26,11 @@ const NIGHT_LIMIT_MS = 5000;
 /** The placement of replicas is a large answer and seldom changes. */
 const POINTS_CACHE_MS = 5000;
 /** How long a request waits for a cluster's jobs; less than the browser's limit for a response. */
-const JOBS_LIMIT_MS = 2500;
+const JOBS_LIMIT_MS = 1500;
 /** Every node knows the members. If one does not list them within this time, the next one is asked. */
 const NODE_LIMIT_MS = 2500;
-/** Job status is flagged as stale only after this long, so that an election causes no alarm. */
-const JOBS_OLD_MS = 10_000;
+/** Older job status answers no question. The leader gives a silent task as long. */
+const JOBS_OLD_MS = 3000;
 
 export interface ViewerOptions {
   readonly place: Place;

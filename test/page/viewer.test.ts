@@ -67,7 +67,7 @@ test('members are shown while the jobs are unavailable, and late jobs come with 
   jobs.resolve([view]);
   await jobs.promise;
   const next = await viewer.view();
-  t.is(next.jobsProblem, '');
+  t.regex(next.jobsProblem, /^Showing job status from \d+ s ago/, 'as old as its question');
   t.like(next.jobs[0], { name: 'parking' });
 });
 
@@ -126,4 +126,36 @@ test('gaps are read from the warnings of a job, and other notes are not gaps', a
   const stored = (warning: object): string => `${JSON.stringify(warning)}\n`;
   t.is((await answersAfter({}, stored({ ...note, isGap: true })))[1], 'No, 1 gap skipped');
   t.is((await answersAfter({}, stored(note)))[1], 'Yes');
+});
+
+test('once the leader has been silent for three seconds, the answers are unknown', async (t) => {
+  const stages = [{ stage: 0, name: 'source', tasks: 1, done: 0, counts: { in: 1 } }];
+  const view = { job: 'a1', name: 'shop', state: 'running', stages, events: [], submittedAt: 0 };
+  let jobs = Promise.resolve([{ ...view, isFollowed: true, lagMs: 0 }]);
+  const service = {
+    jobs: () => jobs,
+    tasks: async () => [],
+    spec: async () => null,
+    list: async () => [],
+  };
+  const led = {
+    ...cluster,
+    control: async () => ({ leader: address, voters: [address], nodes: [] }),
+  };
+  const place = {
+    ask: (body: (node: unknown) => unknown) => body({ service, cluster: led, name: address }),
+    revision: async () => null,
+    diskFree: async () => null,
+  };
+  const clock = hastyClock();
+  const viewer = new Viewer({ place, clock, mayStop: false, reach: () => '' });
+  const answersAfter = async (ms: number): Promise<string[]> => {
+    await new Promise<void>((resolve) => clock.timer(ms, resolve));
+    const { answers } = await viewer.view();
+    return answers.slice(0, 3).map(({ says, isBad }) => `${isBad ? '! ' : ''}${says}`);
+  };
+  t.deepEqual(await answersAfter(0), ['Yes, on 1 of 2 nodes', 'Yes', 'Yes']);
+  jobs = Promise.withResolvers<never>().promise;
+  t.deepEqual(await answersAfter(2000), ['Unknown', 'Unknown', 'Unknown']);
+  t.deepEqual(await answersAfter(10_000), ['! Unknown', 'Unknown', 'Unknown']);
 });

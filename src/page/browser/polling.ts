@@ -1,15 +1,16 @@
 /**
- * Asks for the view every two seconds, while the browser tab is visible.
+ * Asks for the view every second, while the browser tab is visible.
  *
- * After five seconds without a response, the view is marked as stale. Polling continues after a run
+ * After three seconds without a response, the view is marked as stale. Polling continues after a run
  * has ended, because resuming it serves the same link again.
  */
 
 import type { PageView } from '../view.ts';
 import { type Api, Refused } from './api.ts';
 
-const POLL_MS = 2000;
-const OLD_MS = 5000;
+const POLL_MS = 1000;
+/** Counted from the last response. */
+const OLD_MS = 3000;
 /** A request that hangs would otherwise prevent all later ones. */
 const REQUEST_MS_MAX = 15_000;
 
@@ -35,7 +36,7 @@ export function poll(api: Api, show: (change: (seen: Seen) => Seen) => void): ()
     clearTimeout(timer);
     if (isOver || isPending || document.hidden) return;
     isPending = true;
-    const old = window.setTimeout(() => fail('No response'), OLD_MS);
+    const old = window.setTimeout(() => fail('No response'), OLD_MS - POLL_MS);
     try {
       const view = await api.get<PageView>('api/view', {}, AbortSignal.timeout(REQUEST_MS_MAX));
       if (!isOver) show(() => ({ ...nothingSeen, view }));
