@@ -15,7 +15,14 @@ import {
   type Reply,
 } from './job-answers.ts';
 import type { Answer } from './view.ts';
-import { leaderlessFiles, leaderlessText, livingVoters, majorityOf, votersText } from './voters.ts';
+import {
+  hasQuorum,
+  leaderlessFiles,
+  leaderlessText,
+  livingVoters,
+  majorityOf,
+  votersText,
+} from './voters.ts';
 
 /** Missing job status is bad only after this long, so that an election causes no alarm. */
 const JOBS_ALARM_MS = 10_000;
@@ -46,23 +53,26 @@ export function jobsProblemOf({ jobsMissing, cluster, at }: Facts): string {
   if (cluster === null || cluster.control.leader !== null) {
     return `${what}: ${reason || 'the leader is not responding'}.`;
   }
-  const isMinority = livingVoters(cluster) < majorityOf(cluster);
-  const advice = isMinority
-    ? ` Restart failed nodes until ${majorityOf(cluster)} voters are up.`
-    : '';
+  const advice = hasQuorum(cluster)
+    ? ''
+    : ` Restart failed nodes until ${majorityOf(cluster)} voters are up.`;
   return `${what}: the cluster has no leader.${advice}`;
 }
 
 /** Calls `answer`, but says "Unknown" if the status of the jobs is missing or out of date. */
 function ifJobsKnown(facts: Facts, answer: (facts: Facts) => Reply): Reply {
-  const { jobsMissing, at } = facts;
-  if (jobsMissing === null) return answer(facts);
+  const { jobsMissing, cluster, at } = facts;
+  const unknown = { says: 'Unknown', isBad: false, about: 'jobs' } as const;
+  if (jobsMissing === null) {
+    const isCurrent = cluster === null || hasQuorum(cluster);
+    return isCurrent ? answer(facts) : { ...unknown, more: leaderlessText(cluster) };
+  }
   const { lastAt } = jobsMissing;
   const more =
     lastAt === null
       ? 'Job status comes from the leader'
       : `${roughDuration(at - lastAt)} ago: ${answer(facts).says}`;
-  return { says: 'Unknown', isBad: false, more, about: 'jobs' };
+  return { ...unknown, more };
 }
 
 /** A cluster that cannot run jobs matters more than one job's failure. */
@@ -88,6 +98,7 @@ function nodesReply({ cluster, jobs, jobsMissing, at }: Facts): Reply {
     const more = [leaderlessText(cluster), ...disks].join('. ');
     return { says: 'No, there is no leader', isBad: true, more, about };
   }
+  if (!hasQuorum(cluster)) return noQuorumReply(cluster);
   if (failed.length > 0) {
     const mayStall = jobsMissing !== null || failed.some(({ status }) => status === 'alive');
     const says = mayStall
@@ -109,6 +120,11 @@ function nodesReply({ cluster, jobs, jobsMissing, at }: Facts): Reply {
     more: gone.length === 0 ? more : goneText(cluster, gone, { live, at }),
     about,
   };
+}
+
+/** The voters that are missing may have elected a leader of their own, and have the latest decisions. */
+function noQuorumReply(cluster: ClusterFacts): Reply {
+  return { says: 'Unknown', isBad: true, more: leaderlessText(cluster), about: 'nodes' };
 }
 
 function runningText(live: readonly JobFacts[], at: number): string {
@@ -148,6 +164,7 @@ function safetyReply({ cluster, diskFree }: Facts): Reply {
   }
   const about = 'nodes';
   const { points, members, control } = cluster;
+  if (!hasQuorum(cluster)) return noQuorumReply(cluster);
   if (control.leader === null) return leaderlessFiles(cluster);
   const { health, points: all } = points;
   if (health.lost > 0) {

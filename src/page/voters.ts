@@ -13,23 +13,27 @@ export function majorityOf({ control }: Deciding): number {
   return Math.floor(control.voters.length / 2) + 1;
 }
 
+/** A leader that has lost its quorum remains in office for a few seconds, but can decide nothing. */
+export function hasQuorum(cluster: Deciding): boolean {
+  return livingVoters(cluster) >= majorityOf(cluster);
+}
+
 /** `1 of 3 voters is up` */
 export function votersText(cluster: Deciding): string {
   const living = livingVoters(cluster);
   return `${living} of ${cluster.control.voters.length} voters ${living === 1 ? 'is' : 'are'} up`;
 }
 
-/** Why no node leads. */
+/** Why no node can lead. */
 export function leaderlessText(cluster: Deciding): string {
   const voters = votersText(cluster);
-  const needed = majorityOf(cluster);
-  return livingVoters(cluster) < needed
-    ? `No quorum: ${voters}, ${needed} are needed`
-    : `${voters}; electing a leader`;
+  return hasQuorum(cluster)
+    ? `${voters}; electing a leader`
+    : `No quorum: ${voters}, ${majorityOf(cluster)} are needed`;
 }
 
 /**
- * What is sure of the files while no node leads. The decisions about them are older than the deaths that nobody
+ * What is sure of the files during an election. The decisions about them are older than the deaths that nobody
  * could act on, so each dead node may have had a copy of any file.
  */
 export function leaderlessFiles({ points, members }: ClusterFacts): Omit<Answer, 'question'> {

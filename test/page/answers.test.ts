@@ -300,7 +300,7 @@ test('without a leader the page says who is missing, and what the jobs did last'
     '! No, there is no leader | No quorum: 1 of 3 voters is up, 2 are needed',
     'Unknown | Job status comes from the leader',
     'Unknown | Job status comes from the leader',
-    '! Yes, but no node may fail | Every file has at least one replica; re-replication needs a leader',
+    '! Unknown | No quorum: 1 of 3 voters is up, 2 are needed',
   ]);
   t.is(
     see([], never).jobsProblem,
@@ -309,11 +309,23 @@ test('without a leader the page says who is missing, and what the jobs did last'
   const old = { ...never, jobsMissing: { lastAt: NOW - 3 * MINUTE, reason: '' } };
   t.is(saysOf([job(late, BEHIND)], old)[1], 'Unknown | 3 min ago: No, parking is behind');
   t.regex(see([job(late)], old).jobsProblem, /^Showing job status from 3 min ago: /);
-  const thin = { ...leaderless, points: { ...leaderless.points, least: 2 } };
-  t.regex(
-    saysOf([], { ...never, cluster: thin })[3],
-    /^! Unknown \| 2 of 3 storage nodes are down/,
-  );
+  const safetyInElection = (least: number): string => {
+    const { members } = cluster(['alive', 'alive', 'dead']);
+    const electing = { ...leaderless, members, points: { ...leaderless.points, least } };
+    return saysOf([], { ...never, cluster: electing })[3];
+  };
+  t.regex(safetyInElection(2), /^! Yes, but no node may fail \| Every file has at least one /);
+  t.regex(safetyInElection(1), /^! Unknown \| 1 of 3 storage nodes are down/);
+});
+
+test('without a quorum nothing is "Yes", even before the leader has stepped down', (t) => {
+  const says = saysOf([job(drained)], { cluster: cluster(['alive', 'suspect', 'suspect']) });
+  t.deepEqual(says, [
+    '! Unknown | No quorum: 1 of 3 voters is up, 2 are needed',
+    'Unknown | No quorum: 1 of 3 voters is up, 2 are needed',
+    'Unknown | No quorum: 1 of 3 voters is up, 2 are needed',
+    '! Unknown | No quorum: 1 of 3 voters is up, 2 are needed',
+  ]);
 });
 
 test('a suspended job does not keep up, and raises no alarm', (t) => {
