@@ -13,7 +13,7 @@ export {
   describeProgress,
   describeWaiting,
 } from './health-text.ts';
-export { ANSWERS, CHECKS, healthOf, type JobHealth } from './job-health.ts';
+export { ANSWERS, CHECKS, canHaveBottleneck, healthOf, type JobHealth } from './job-health.ts';
 export { LetterCounter } from './letter-counter.ts';
 export { type Losses, NO_LOSSES, readGaps } from './losses.ts';
 export { type OpenLetters, openLetters } from './open-letters.ts';

@@ -103,6 +103,11 @@ export function healthOf(view: JobView, losses: Losses | null): JobHealth {
   };
 }
 
+/** A stage that restarts or waits for an external system looks busy, but more tasks would not help. */
+export function canHaveBottleneck({ running, keepingUp }: JobHealth): boolean {
+  return running.answer === 'yes' && keepingUp.reason !== 'outage';
+}
+
 function finding<C extends Check>(check: C, reason: Reason<C>): Finding<C> {
   return { answer: reasons[check][reason], reason };
 }

@@ -16,6 +16,7 @@ import {
   lagText,
   shortCount,
 } from '../core/index.ts';
+import { canHaveBottleneck } from '../health/index.ts';
 import { allSinksOf, recordsIn, recordsOut } from '../job/index.ts';
 import { costOf, inputStages, limitOf, queuedFor, type StageView } from '../leader/index.ts';
 import type { JobFacts } from './facts.ts';
@@ -31,7 +32,7 @@ export function flowRows(facts: JobFacts, isLive: boolean): FlowPart[][] {
   const { view, spec, health } = facts;
   const { stages } = view;
   const hasDead = health.deadLetters > 0;
-  const limit = health.running.answer === 'yes' ? limitOf(stages) : null;
+  const limit = canHaveBottleneck(health) ? limitOf(stages) : null;
   const sinks = spec ? allSinksOf({ id: view.job, spec }) : [];
   const rows: FlowPart[][] = [[sourceEnd(facts, isLive)]];
   const drawn = new Set<number>();

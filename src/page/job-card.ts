@@ -3,7 +3,7 @@
  * tasks. All texts are formatted here, so that the browser only has to display them.
  */
 import { humanCount, humanPercent, humanRate, roughDuration } from '../core/index.ts';
-import { describeGaps, describeProgress } from '../health/index.ts';
+import { canHaveBottleneck, describeGaps, describeProgress } from '../health/index.ts';
 import { planJob, recordsIn, serialWork } from '../job/index.ts';
 import {
   describeLimit,
@@ -86,7 +86,7 @@ function warningOf({ view, tasks, health }: JobFacts): string {
 /** The status of a live job: its backlog or lag, unless its warning has that, and its bottleneck. */
 function liveTexts({ view, health }: JobFacts): string[] {
   const { answer, reason } = health.keepingUp;
-  const bottleneck = health.running.answer === 'yes' ? describeLimit(view.stages) : null;
+  const bottleneck = canHaveBottleneck(health) ? describeLimit(view.stages) : null;
   if (answer === 'no') return bottleneck === null ? [] : [bottleneck];
   if (reason === 'caught-up') return ['Keeping up with the source'];
   const progress = capitalized(describeProgress(view, health));

@@ -159,6 +159,8 @@ test('a job that waits for an external system shows the reason', (t) => {
     more: 'waiting for kafka://b/t (refused)',
   });
   t.regex(view.jobs[0].warning, /aiting for kafka:\/\/b\/t \(refused\)/);
+  t.is(view.jobs[0].says, '', 'more tasks would not help');
+  t.like(view.jobs[0].flow[2], { name: 'match', isLimit: false });
 });
 
 test('a finite job says when it is done', (t) => {

@@ -1,7 +1,10 @@
 /** Whole jobs over `files()` and other tables. */
 import { renameSync, rmSync } from 'node:fs';
 import test from 'ava';
-import { between, seededRandom } from '../../../src/core/index.ts';
+import { between, seededRandom, systemClock } from '../../../src/core/index.ts';
+import type { JobHealth } from '../../../src/health/index.ts';
+import { DataPlace } from '../../../src/page/index.ts';
+import { Viewer } from '../../../src/page/viewer.ts';
 import { Place } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../../helpers/processes.ts';
@@ -161,7 +164,7 @@ test('a folder that is not followed gives its rows once, with their types', asyn
   t.is(stdout, '["docs/a.bin", [1, 2], "datetime"]\n', stderr);
 });
 
-test('status shows a step that waits out an outage, which makes no dead letter', async (t) => {
+test('status and the web UI show a step that waits out an outage, which makes no dead letter', async (t) => {
   const place = new Place(t);
   place.write('in.txt', 'alert\n');
   place.write(
@@ -182,6 +185,14 @@ alerts.run()
   const status = async () => (await place.run(['status', 'alerts'])).stdout;
   await until(() => job.stderr().includes('HTTP 503'), { what: 'the outage' });
   t.regex(await status(), /waiting for the step send \(HTTP 503\)/);
+  const [{ health }] = await place.list<{ health: JobHealth }[]>('jobs');
+  t.deepEqual(health.keepingUp, { answer: 'no', reason: 'outage' });
+  const data = new DataPlace(place.path('.rainstorm'), true, systemClock);
+  t.teardown(() => data.close());
+  const viewer = new Viewer({ place: data, clock: systemClock, mayStop: false, reach: () => '' });
+  const { answers, jobs } = await viewer.view();
+  t.like(answers[1], { says: 'No, alerts is paused', isBad: true });
+  t.regex(jobs[0].warning, /aiting for the step send \(HTTP 503\)/);
   place.write('up', '');
   t.like(await job.ended, { code: 0, stdout: 'alert\n' });
 });
