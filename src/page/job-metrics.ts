@@ -52,6 +52,14 @@ function healthMetrics(jobs: readonly { view: JobView; health: JobHealth }[]): M
       answers,
     ),
     gauge(
+      'rainstorm_job_abandoned',
+      '1 if the job lacks only the backlog with which it was stopped or cancelled, otherwise 0.',
+      jobs.map(({ view, health }) => {
+        const isAbandoned = health.processed.reason === 'abandoned';
+        return [{ job: view.name }, Number(isAbandoned)];
+      }),
+    ),
+    gauge(
       'rainstorm_backlog_records',
       'Source records that have not passed all stages; absent while that is not known.',
       jobs.flatMap(({ view, health: { backlog } }): Sample[] =>

@@ -82,6 +82,11 @@ const scenarios: readonly Scenario[] = [
     firing: { 5: [], 6: ['RecordsMissing'], 20: ['RecordsMissing'], 21: [] },
   },
   {
+    name: 'a job is stopped with a backlog',
+    series: { [ofJob('job_abandoned')]: '1x30', [health('processed', 'no')]: '1x30' },
+    firing: { 30: [] },
+  },
+  {
     name: 'a failed job raises one alert',
     series: {
       [ofJob('job_failed')]: '1x30',

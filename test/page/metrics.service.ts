@@ -36,6 +36,7 @@ const named = [
   'rainstorm_source_unread_bytes',
   'rainstorm_job_failed',
   'rainstorm_job_outages',
+  'rainstorm_job_abandoned',
   'rainstorm_lag_seconds',
   'rainstorm_health',
   'rainstorm_backlog_records',
@@ -188,6 +189,20 @@ test('a job counts as failed for a day, unless a later one has its name', async 
     'rainstorm_job_outages{job="again"} 1',
   ]);
   t.notRegex(await metricsText({ service, cluster: null }), /"old"/);
+});
+
+test('a stopped job counts as abandoned only if it lacks nothing but its backlog', async (t) => {
+  const stopped = (name: string, dead: number) => {
+    const stages = [{ counts: { in: 9, out: 9 } }, { counts: { in: 4, dead } }];
+    return { job: name, name, state: 'stopped', endedAt: systemClock.wall(), stages };
+  };
+  const jobs = [stopped('clean', 0), stopped('lossy', 1)];
+  const service = { figures: async () => IDLE, jobs: async () => jobs, list: async () => [] };
+  const text = await metricsText({ service, cluster: null });
+  t.deepEqual(text.match(/^rainstorm_job_abandoned.*$/gm), [
+    'rainstorm_job_abandoned{job="clean"} 1',
+    'rainstorm_job_abandoned{job="lossy"} 0',
+  ]);
 });
 
 test('a record that a connector rejects counts as a dead letter', (t) => {

@@ -34,6 +34,7 @@ groups:
         expr: >-
           max by (job) (rainstorm_health{check="processed", answer="no"}) == 1
           unless max by (job) (rainstorm_job_failed) == 1
+          unless max by (job) (rainstorm_job_abandoned) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
