@@ -52,6 +52,7 @@ export type { StopMode, SubmitOptions } from './requests.ts';
 export { checkUpdatable } from './requests.ts';
 export { describeStaleViews } from './server-views.ts';
 export { inputStages, queuedFor, resultCount, sentTo, writingStages } from './stage-graph.ts';
+export { shownRate } from './stage-rates.ts';
 export {
   type AttemptPhase,
   type AttemptRecord,

@@ -1,13 +1,28 @@
-/** The rates of a stage, from the gauges of its tasks. */
+/** The rates of tasks and stages, from the gauges of the tasks. */
 import type { Counts } from '../control/index.ts';
 import type { JobSpec } from '../job/index.ts';
 import type { Gauge } from './gauge.ts';
-import type { StageView } from './view-types.ts';
+import type { AttemptRecord } from './state.ts';
+import type { StageView, TaskView } from './view-types.ts';
 
 /** Over a shorter time, one burst would pass for the rate of the input. */
 const ARRIVAL_MS_MIN = 15_000;
 
 type Rates = Pick<StageView, 'speed' | 'wanted' | 'trend'>;
+
+type TaskRates = Pick<TaskView, 'rate' | 'meanRate'>;
+
+/** The rate to show for a task or stage. That of the last second is 0 between two batches. */
+export function shownRate({ rate, meanRate = rate }: TaskRates): number {
+  return meanRate;
+}
+
+/** The trend of an attempt that no longer runs is out of date. */
+export function viewTaskRates(attempt: AttemptRecord | undefined): TaskRates {
+  const rate = attempt?.gauge.rate ?? 0;
+  const trend = attempt?.phase === 'running' ? attempt.gauge.trend : null;
+  return { rate, meanRate: trend?.recent.records ?? rate };
+}
 
 /** There is no speed until the second measurement, because the first includes the operators' start. */
 export function viewRates(gauges: readonly Gauge[]): Rates {

@@ -1,5 +1,6 @@
 /**
- * A task's rates over the last minute, for advice that must not follow each burst.
+ * A task's rates over the last minute, for advice that must not follow each burst, and over the
+ * last 15 seconds, for what is shown as happening now.
  *
  * A rate is the slope of the least-squares line through the samples of a cumulative count. Bursts
  * and large commits make such a count a staircase, whose slope between two samples depends on
@@ -8,6 +9,8 @@
 import type { Counts } from '../control/index.ts';
 
 const WINDOW_MS = 60_000;
+/** Long enough for several batches of input that arrives every few seconds. */
+const RECENT_MS = 15_000;
 
 export interface TrendSample {
   readonly at: number;
@@ -18,7 +21,11 @@ export interface TrendSample {
 }
 
 /** Each rate is per second. */
-export interface Trend extends Omit<TrendSample, 'at'> {
+type Slopes = Omit<TrendSample, 'at'>;
+
+export interface Trend extends Slopes {
+  /** The same over the last `RECENT_MS`. */
+  readonly recent: Slopes;
   /** How long the task has been observed. */
   readonly spanMs: number;
   /** How long it has worked since it last consumed a record, within the window. */
@@ -38,21 +45,32 @@ export function trendOf(samples: readonly TrendSample[]): Trend | null {
   const [first] = samples;
   const last = samples[samples.length - 1];
   const lastProgress = samples.find(({ records }) => records === last.records) ?? last;
-  const middle = samples.reduce((sum, { at }) => sum + at, 0) / samples.length;
-  const slopeOf = (name: keyof TrendSample): number => {
-    let covariance = 0;
-    let variance = 0;
-    for (const sample of samples) {
-      covariance += (sample.at - middle) * (sample[name] - first[name]);
-      variance += (sample.at - middle) ** 2;
-    }
-    return Math.max(0, (1000 * covariance) / variance);
-  };
+  const recentCount = samples.filter(({ at }) => last.at - at <= RECENT_MS).length;
   return {
     spanMs: last.at - first.at,
     stalledMs: last.workingMs - lastProgress.workingMs,
-    records: slopeOf('records'),
-    workingMs: slopeOf('workingMs'),
-    arrivedBytes: slopeOf('arrivedBytes'),
+    ...slopesOf(samples),
+    recent: slopesOf(samples.slice(-Math.max(2, recentCount))),
   };
+}
+
+function slopesOf(samples: readonly TrendSample[]): Slopes {
+  const column = (name: keyof TrendSample): number[] => samples.map((sample) => sample[name]);
+  const times = column('at');
+  return {
+    records: slopeOf(times, column('records')),
+    workingMs: slopeOf(times, column('workingMs')),
+    arrivedBytes: slopeOf(times, column('arrivedBytes')),
+  };
+}
+
+function slopeOf(times: readonly number[], totals: readonly number[]): number {
+  const middle = times.reduce((sum, at) => sum + at, 0) / times.length;
+  let covariance = 0;
+  let variance = 0;
+  for (const [i, at] of times.entries()) {
+    covariance += (at - middle) * (totals[i] - totals[0]);
+    variance += (at - middle) ** 2;
+  }
+  return Math.max(0, (1000 * covariance) / variance);
 }

@@ -33,6 +33,8 @@ export interface StageView {
   readonly formerWriter?: FormerWriterView;
   /** Records per second, summed over its tasks. */
   readonly rate: number;
+  /** The same for their `meanRate`. */
+  readonly meanRate?: number;
   /** The share of the last second in which an operator was busy, averaged over tasks with keys. */
   readonly busy?: number;
   /** The same share for its busiest task. */
@@ -156,6 +158,8 @@ export interface TaskView {
   /** The engine cannot tell which inputs had no result, so `counts.filtered` only compares inputs with results. */
   readonly isFilteredUnknown?: boolean;
   readonly rate: number;
+  /** Records per second over the last 15 seconds, and not only the last one. */
+  readonly meanRate?: number;
   /** Share of the last second in which the operator had something to do. */
   readonly busy: number;
   /** How it spends its time; absent until it has been measured. */

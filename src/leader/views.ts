@@ -36,7 +36,7 @@ import { operatorRemarks } from './operator-remarks.ts';
 import { holdersIn, tasksIn } from './rescale.ts';
 import { viewServerViews } from './server-views.ts';
 import { shareOf } from './shared-counts.ts';
-import { viewRates, viewSourceRates } from './stage-rates.ts';
+import { shownRate, viewRates, viewSourceRates, viewTaskRates } from './stage-rates.ts';
 import type { JobRun, LeaderState } from './state.ts';
 import { viewUnfitNodes } from './unfit-nodes.ts';
 import type { JobView, StageView, TaskView } from './view-types.ts';
@@ -184,7 +184,6 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
   return run.plan.stages.map(({ index: stage, name, kind, tasks }) => {
     const views = tasksOf(run.plan, stage).map((task) => viewTask(state, { record, run, task }));
     const done = views.filter((view) => view.state === 'done').length;
-    const rate = views.reduce((sum, view) => sum + view.rate, 0);
     const counts = sumCounts(views.map((view) => view.counts));
     const filtered = views.some((view) => view.isFilteredUnknown) ? null : counts.filtered;
     const shares: Pick<StageView, 'sharing' | 'moving'> = isElastic(run.plan, stage)
@@ -204,7 +203,8 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
       tasks,
       done,
       ...viewCounts(counts, filtered),
-      rate,
+      rate: views.reduce((sum, view) => sum + view.rate, 0),
+      meanRate: views.reduce((sum, view) => sum + shownRate(view), 0),
       ...load,
       ...shares,
       ...(time && { time, mostWorking: Math.max(...measured.map(({ working }) => working)) }),
@@ -288,8 +288,10 @@ function viewTask(state: LeaderState, facts: TaskFacts): TaskView {
   if (reader === undefined) return viewAttempts(state, facts);
   const view = viewAttempts(state, { ...facts, task: { ...task, index: reader } });
   const counts = shareOf(view.counts, reader, task.index);
-  const rate = view.counts.in ? (view.rate * counts.in) / view.counts.in : 0;
-  return { ...view, name: taskName(run.plan, task), index: task.index, counts, rate };
+  const partOf = (rate: number): number =>
+    view.counts.in ? (rate * counts.in) / view.counts.in : 0;
+  const rates = { rate: partOf(view.rate), meanRate: partOf(shownRate(view)) };
+  return { ...view, name: taskName(run.plan, task), index: task.index, counts, ...rates };
 }
 
 function viewAttempts(state: LeaderState, { record, run, task }: TaskFacts): TaskView {
@@ -322,7 +324,7 @@ function viewAttempts(state: LeaderState, { record, run, task }: TaskFacts): Tas
     epoch: assignment?.epoch ?? 0,
     ...viewCounts(withRejected(counts), recordsFiltered(run.plan.spec, task.stage, counts)),
     ...(attempt?.gauge.outage && record.state !== 'failed' ? { outage: attempt.gauge.outage } : {}),
-    rate: attempt?.gauge.rate ?? 0,
+    ...viewTaskRates(attempt),
     busy: attempt?.gauge.busy ?? 0,
     ...(attempt?.gauge.time ? { time: attempt.gauge.time } : {}),
     ...(isElastic(run.plan, task.stage) ? { hasKeys: hasKeys(record, run, task) } : {}),

@@ -12,6 +12,7 @@ import {
   isResting,
   type JobView,
   resultCount,
+  shownRate,
   type TaskView,
 } from '../leader/index.ts';
 import type { JobFacts } from './facts.ts';
@@ -109,7 +110,7 @@ function endedTexts({ stages }: JobView): string[] {
 }
 
 function taskRow(task: TaskView): TaskRow {
-  const { stage, index, stageName, vm, pids, state, rate, busy = 0, epoch, counts } = task;
+  const { stage, index, stageName, vm, pids, state, busy = 0, epoch, counts } = task;
   return {
     stage,
     index,
@@ -117,7 +118,7 @@ function taskRow(task: TaskView): TaskRow {
     node: vm?.replace(/#.*/, '') ?? '',
     pids: pids.join(', '),
     state,
-    rate: humanRate(rate),
+    rate: humanRate(shownRate(task)),
     works: humanPercent(busy, 1),
     starts: epoch,
     taken: humanCount(recordsIn(counts)),

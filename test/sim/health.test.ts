@@ -88,3 +88,14 @@ test('a burst every five seconds gets steady advice', async (t) => {
   t.true(advice.length > job.readings.length / 2);
   t.deepEqual(new Set(advice).difference(new Set([6, 7, 8])), new Set());
 });
+
+test('input that arrives in batches has a steady rate', async (t) => {
+  const job = new ObservedJob(1, [0, 1]);
+  await job.submit({ follow: true, records: 0 });
+  await job.feed({ bursts: 10, size: 60, everyMs: 3000 });
+  const readings = job.readings.slice(-60);
+  for (const { view } of readings) {
+    const { rate, meanRate = rate } = view.stages[0];
+    t.true(Math.abs(meanRate - 20) <= 2, `${meanRate} records a second`);
+  }
+});

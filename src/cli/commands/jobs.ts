@@ -20,6 +20,7 @@ import {
   isResting,
   type JobView,
   resultCount,
+  shownRate,
 } from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
@@ -131,7 +132,7 @@ function buildOf({ isPending, replaces = '' }: JobView): string | null {
 /** That of the first stage which is still at work; null for a job that does not run. */
 function rateOf({ state, stages }: JobView): string | null {
   const stage = stages.find(({ done, tasks }) => done < tasks);
-  return isResting(state) ? null : humanRate(stage?.rate ?? 0);
+  return isResting(state) ? null : humanRate(stage === undefined ? 0 : shownRate(stage));
 }
 
 async function jobs(line: CommandLine, io: Io): Promise<ExitCode> {

@@ -3,7 +3,13 @@
 import type { HotKeyView, Service } from '../../api/index.ts';
 import { isLive } from '../../control/index.ts';
 import { recordsIn, recordsOut } from '../../job/index.ts';
-import { describeLimit, isResting, type JobView, type TaskView } from '../../leader/index.ts';
+import {
+  describeLimit,
+  isResting,
+  type JobView,
+  shownRate,
+  type TaskView,
+} from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanCount, humanPercent, humanRate, visible } from '../format/index.ts';
@@ -31,7 +37,7 @@ const taskColumns: readonly Shown<TaskView>[] = [
     align: 'right',
     cell: ({ counts }) => (counts.out === undefined ? null : humanCount(recordsOut(counts))),
   },
-  { title: 'RATE', align: 'right', cell: ({ rate }) => humanRate(rate) },
+  { title: 'RATE', align: 'right', cell: (task) => humanRate(shownRate(task)) },
   {
     title: 'BUSY',
     align: 'right',
