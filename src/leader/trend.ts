@@ -11,6 +11,8 @@ import type { Counts } from '../control/index.ts';
 const WINDOW_MS = 60_000;
 /** Long enough for several batches of input that arrives every few seconds. */
 const RECENT_MS = 15_000;
+/** A source counts its read and unread bytes at different times, so one append may span this many samples. */
+const BURST_SPANS = 3;
 
 export interface TrendSample {
   readonly at: number;
@@ -60,8 +62,26 @@ function slopesOf(samples: readonly TrendSample[]): Slopes {
   return {
     records: slopeOf(times, column('records')),
     workingMs: slopeOf(times, column('workingMs')),
-    arrivedBytes: slopeOf(times, column('arrivedBytes')),
+    arrivedBytes: slopeOf(times, withoutLoneBurst(column('arrivedBytes'))),
   };
+}
+
+/**
+ * Input that arrives once is a backlog, and not a rate. So the largest burst counts only as much as
+ * the second largest. Steady input and regular bursts remain as they are.
+ */
+function withoutLoneBurst(totals: readonly number[]): readonly number[] {
+  const bursts = totals.slice(BURST_SPANS).map((total, i) => total - totals[i]);
+  const largest = Math.max(0, ...bursts);
+  const start = bursts.indexOf(largest);
+  const others = bursts.filter((_, i) => Math.abs(i - start) >= BURST_SPANS);
+  if (largest === 0 || others.length === 0) return totals;
+  const excessShare = 1 - Math.max(0, ...others) / largest;
+  return totals.map((total, i) => {
+    if (i <= start) return total;
+    const ofBurst = totals[Math.min(i, start + BURST_SPANS)] - totals[start];
+    return total - ofBurst * excessShare;
+  });
 }
 
 function slopeOf(times: readonly number[], totals: readonly number[]): number {

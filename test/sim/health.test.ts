@@ -99,3 +99,13 @@ test('input that arrives in batches has a steady rate', async (t) => {
     t.true(Math.abs(meanRate - 20) <= 2, `${meanRate} records a second`);
   }
 });
+
+test('one large append is a backlog, and no rate that needs more tasks', async (t) => {
+  const job = new ObservedJob(1, [0, 100]);
+  await job.submit({ follow: true, records: 0 });
+  await job.watch(20_000);
+  await job.write(2000);
+  await job.watch(20_000);
+  const limits = job.readings.flatMap(({ view }) => limitOf(view.stages) ?? []);
+  t.deepEqual(new Set(limits.map(({ needed }) => needed)), new Set([null]));
+});
