@@ -4,6 +4,7 @@ import {
   isResting,
   type JobView,
   type StageView,
+  shownRate,
   tuplesOfOne,
 } from '../leader/index.ts';
 
@@ -17,7 +18,7 @@ export interface Backlog {
   readonly records: number;
   /** Some of them are unread, and their number was estimated from their size. */
   readonly isEstimate: boolean;
-  /** Null until the rates have been measured. */
+  /** Records are waiting, and have lately arrived faster than they were processed; null until that is measured. */
   readonly isGrowing: boolean | null;
   /** Records are being processed now, and faster than they arrive. */
   readonly isShrinking: boolean;
@@ -33,13 +34,19 @@ export function backlogOf(view: JobView): Backlog | null {
   if (isResting(state) || stages.length === 0 || absentTasks?.uncounted) return null;
   // For each stage, its backlog and its speed, both in source records.
   const queues = backlogsOf(stages).map((records, i) => {
-    const speed = (stages[i + 1].trend?.speed ?? 0) / (tuplesOfOne(stages, i + 1) || 1);
-    return { records: Math.floor(records), speed, rate: stages[i + 1].rate };
+    const stage = stages[i + 1];
+    const perRecord = tuplesOfOne(stages, i + 1) || 1;
+    return {
+      records: Math.floor(records),
+      speed: (stage.trend?.speed ?? 0) / perRecord,
+      recentSpeed: shownRate(stage) / perRecord,
+      rate: stage.rate,
+    };
   });
-  const slowest = Math.min(...queues.map(({ speed }) => speed));
-  const wanted = stages[0].trend?.wanted;
+  const arriving = arrivalRate(stages[0]);
   const { unread = 0, unreadLog = 0, unreadRecords } = stages[0].counts;
   const waiting = queues.filter(({ records }) => records > 0);
+  const slowest = Math.min(...waiting.map(({ recentSpeed }) => recentSpeed));
   const timesMs = waiting.map(({ records, speed }) => (records * 1000) / speed);
   const isDraining = waiting.length > 0 && stalledStage(view) === undefined;
   const isMoving = isDraining && waiting.some(({ rate }) => rate > 0);
@@ -47,10 +54,15 @@ export function backlogOf(view: JobView): Backlog | null {
   return {
     records: Math.max(0, ...waiting.map(({ records }) => records)),
     isEstimate: unread > unreadLog && unreadRecords === undefined,
-    isGrowing: wanted === undefined ? null : wanted > slowest * GROWTH_FACTOR,
-    isShrinking: isMoving && wanted !== undefined && slowest > wanted * GROWTH_FACTOR,
+    isGrowing: arriving === null ? null : arriving > slowest * GROWTH_FACTOR,
+    isShrinking: isMoving && arriving !== null && slowest > arriving * GROWTH_FACTOR,
     remainingMs: hasEnd ? Math.round(Math.max(...timesMs)) : null,
   };
+}
+
+/** Records per second; null if that is not measured. The trend of sources that have ended is out of date. */
+function arrivalRate({ done, tasks, trend }: StageView): number | null {
+  return done === tasks ? 0 : (trend?.arriving ?? null);
 }
 
 /** The last stage after the sources in which a task works without finishing a record. */

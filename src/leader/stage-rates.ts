@@ -48,12 +48,16 @@ export function viewSourceRates(spec: JobSpec, gauges: readonly Gauge[], counts:
     return { ...rates, wanted: pace, ...(trend && { trend: { ...trend, wanted: pace } }) };
   }
   const { bytes = 0, in: records = 0 } = counts;
-  const wantedAt = (bytesPerSecond: number): number =>
-    Math.min(pace, bytes === 0 ? 0 : (bytesPerSecond * records) / bytes);
+  const inRecords = (bytesPerSecond: number): number =>
+    bytes === 0 ? 0 : (bytesPerSecond * records) / bytes;
+  const wantedAt = (bytesPerSecond: number): number => Math.min(pace, inRecords(bytesPerSecond));
   const current = { ...rates, wanted: wantedAt(sum(gauges, 'arriving')) };
   const trends = gauges.flatMap((gauge) => gauge.trend ?? []);
   if (trend === undefined || trends.every(({ spanMs }) => spanMs < ARRIVAL_MS_MIN)) return current;
-  return { ...current, trend: { ...trend, wanted: wantedAt(sum(trends, 'arrivedBytes')) } };
+  const wanted = wantedAt(sum(trends, 'arrivedBytes'));
+  const recents = trends.map(({ recent }) => recent);
+  const arriving = inRecords(sum(recents, 'arrivedBytes'));
+  return { ...current, trend: { ...trend, wanted, arriving } };
 }
 
 /** Infinite without a rate limit, which a spec writes as 0. */

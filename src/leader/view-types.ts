@@ -70,6 +70,8 @@ export interface StageTrend {
   readonly stalledMs?: number;
   /** As in `StageView`. For followed input, it is absent until a few bursts could have been seen. */
   readonly wanted?: number;
+  /** The records that have reached followed sources per second, in the last 15 seconds; absent like `wanted`. */
+  readonly arriving?: number;
 }
 
 export interface UnfitNode {

@@ -14,8 +14,9 @@ function stage(
   more: Partial<StageView> = {},
 ): StageView {
   const { speed = 0, wanted, time, tasks = 1 } = more;
-  const trend = { speed, wanted, busyTasks: tasks * (time?.working ?? 0) };
-  return { stage: 0, name, kind: 'transform', tasks, done: 0, rate: 0, counts, trend, ...more };
+  const trend = { speed, wanted, arriving: wanted, busyTasks: tasks * (time?.working ?? 0) };
+  const rates = { rate: 0, meanRate: speed, trend };
+  return { stage: 0, name, kind: 'transform', tasks, done: 0, counts, ...rates, ...more };
 }
 
 function works(working: number, heldBack = 0): Pick<StageView, 'time'> {
@@ -402,6 +403,14 @@ test('a job is catching up only while its backlog shrinks', (t) => {
   t.is(textOf(100, {}), '19 s behind');
   t.is(textOf(40, { speed: 5, rate: 0 }), '19 s behind; 60 records to process');
   t.is(textOf(40, { speed: 5, rate: 5 }), '19 s behind, catching up; 60 records to process');
+});
+
+test('a backlog grows only if there is one, and its sources have not ended', (t) => {
+  const isGrowing = (taken: number, done: number): unknown => {
+    const source = stage('source', { in: 100, out: 100 }, { wanted: 50, done });
+    return job([source, stage('clean', { in: taken }, { speed: 5 })]).health.backlog?.isGrowing;
+  };
+  t.deepEqual([isGrowing(40, 0), isGrowing(100, 0), isGrowing(40, 1)], [true, false, false]);
 });
 
 test('a bounded job whose step hangs is not said to keep up', (t) => {

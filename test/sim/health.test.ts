@@ -109,3 +109,12 @@ test('one large append is a backlog, and no rate that needs more tasks', async (
   const limits = job.readings.flatMap(({ view }) => limitOf(view.stages) ?? []);
   t.deepEqual(new Set(limits.map(({ needed }) => needed)), new Set([null]));
 });
+
+test('a backlog that drains after an overload is not growing', async (t) => {
+  const job = new ObservedJob(1, [0, 100]);
+  await job.submit({ follow: true, records: 0 });
+  await job.feed({ bursts: 25, size: 40, everyMs: 1000 });
+  t.like(job.readings.at(-1)?.health.backlog, { isGrowing: true, isShrinking: false });
+  await job.watch(12_000);
+  t.like(job.readings.at(-1)?.health.backlog, { isGrowing: false, isShrinking: true });
+});
