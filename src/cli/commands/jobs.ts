@@ -1,6 +1,6 @@
 /** `rainstorm jobs` and `rainstorm status`. */
 
-import type { Service } from '../../api/index.ts';
+import type { MemberRow, Service } from '../../api/index.ts';
 import { humanCount, isFault, sleep, warning, warningLine } from '../../core/index.ts';
 import {
   describeAbsentTasks,
@@ -29,9 +29,9 @@ import { type Io, write } from '../io.ts';
 import { renderTables, tablesCondition } from '../table-status.ts';
 import { countOf, momentText, printJson, printListing, type Shown } from './print.ts';
 import { printRows, ROW_FORMAT_OPTION, rowFormatOf } from './print-rows.ts';
-import { ask, REACH_FLAGS } from './reach.ts';
+import { ask, hasOwnerLeft, REACH_FLAGS } from './reach.ts';
 
-/** So long a listing waits for the sizes, once it has the jobs. */
+/** How long a listing waits for the files of a cluster, once it has the jobs. */
 const SIZES_MS = 2000;
 
 interface StoredFacts {
@@ -140,7 +140,7 @@ async function jobs(line: CommandLine, io: Io): Promise<ExitCode> {
   const format = rowFormatOf(line.flags);
   const request = async (service: Service): Promise<readonly ListedJob[]> => {
     const one = wanted === undefined ? null : await service.job(wanted);
-    return (await listed(service, io)).filter(({ job }) => one === null || job === one.job);
+    return (await listJobs(service, io)).filter(({ job }) => one === null || job === one.job);
   };
   const rows = await ask(line, io, request, { brief: true });
   if (format === null) {
@@ -159,15 +159,10 @@ async function printTables(io: Io, rows: readonly ListedJob[]): Promise<void> {
 }
 
 /** A cluster whose files cannot be reached still says what its jobs do. */
-async function listed(service: Service, io: Io): Promise<readonly ListedJob[]> {
-  const { clock } = io;
-  await warnOfDisks(service, io);
-  const late = new AbortController();
-  // This fails if files cannot be reached; `fs ls` says which.
-  const stored = storedFacts(service).catch(() => null);
-  const views = await service.jobs();
-  const known = await Promise.race([stored, sleep(clock, SIZES_MS, late.signal).then(() => null)]);
-  late.abort();
+export async function listJobs(service: Service, io: Io): Promise<readonly ListedJob[]> {
+  const members = await membersOf(service);
+  await warnOfDisks(members, io);
+  const { views, known } = await (members.length > 0 ? askCluster(service, io) : askLocal(service));
   return views.map((view) => {
     const facts = known === null ? UNREACHABLE : (known.get(view.job) ?? NOTHING_STORED);
     const { bytes, losses } = facts;
@@ -175,6 +170,31 @@ async function listed(service: Service, io: Io): Promise<readonly ListedJob[]> {
     const skipped = losses !== null && losses.gaps.length > 0 && { gaps: losses.gaps };
     return { ...view, bytes, ...skipped, deadLetters: health.deadLetters, health };
   });
+}
+
+interface Listing {
+  readonly views: readonly JobView[];
+  /** By job; null if the files cannot be read. */
+  readonly known: ReadonlyMap<string, StoredFacts> | null;
+}
+
+/** The files come first: if their owner exits meanwhile, the request for the jobs fails too, and `ask` repeats both. */
+async function askLocal(service: Service): Promise<Listing> {
+  const known = await storedFacts(service).catch((error: unknown) => {
+    if (hasOwnerLeft(error)) throw error;
+    return null; // `fs ls` says which file cannot be read
+  });
+  return { views: await service.jobs(), known };
+}
+
+async function askCluster(service: Service, { clock }: Io): Promise<Listing> {
+  // This fails if files cannot be reached; `fs ls` says which.
+  const stored = storedFacts(service).catch(() => null);
+  const views = await service.jobs();
+  const late = new AbortController();
+  const known = await Promise.race([stored, sleep(clock, SIZES_MS, late.signal).then(() => null)]);
+  late.abort();
+  return { views, known };
 }
 
 async function storedFacts(service: Service): Promise<Map<string, StoredFacts>> {
@@ -187,13 +207,18 @@ async function storedFacts(service: Service): Promise<Map<string, StoredFacts>> 
   return facts;
 }
 
-/** Comes before the jobs, which a cluster with failed disks may be unable to list. */
-async function warnOfDisks(service: Service, io: Io): Promise<void> {
+/** Empty without a cluster. */
+async function membersOf(service: Service): Promise<readonly MemberRow[]> {
   const members = await service.members?.().catch((error: unknown) => {
     if (isFault(error, 'REQUEST_UNKNOWN')) return []; // a local run
     throw error;
   });
-  for (const { address, status, disk } of members ?? []) {
+  return members ?? [];
+}
+
+/** Comes before the jobs, which a cluster with failed disks may be unable to list. */
+async function warnOfDisks(members: readonly MemberRow[], io: Io): Promise<void> {
+  for (const { address, status, disk } of members) {
     if (disk === undefined) continue;
     const effect = status === 'alive' ? 'jobs may stall' : 'that node is offline';
     const message = warning('DISK_UNHEALTHY', { address, disk, effect });

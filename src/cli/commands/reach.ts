@@ -114,13 +114,18 @@ export async function ask<T>(
       );
     } catch (error) {
       const refused = isFault(error, 'LOG_CLOSED');
-      const left = refused || isFault(error, 'PEER_LOST') || isFault(error, 'PEER_CLOSED');
       const may = { always: true, refused, unprinted: !hasWritten(io.stdout), never: false }[again];
       const canAskAnother = target.kind === 'cluster' && isFault(error, 'PEER_SILENT');
-      if (!(left || canAskAnother) || !may || late()) throw error;
+      if (!(hasOwnerLeft(error) || canAskAnother) || !may || late()) throw error;
       await sleep(io.clock, RETRY_MS);
     }
   }
+}
+
+/** Whether a request has failed because the process that was asked is exiting. `ask` then tries the next one. */
+export function hasOwnerLeft(error: unknown): boolean {
+  const codes = ['LOG_CLOSED', 'PEER_LOST', 'PEER_CLOSED'] as const;
+  return codes.some((code) => isFault(error, code));
 }
 
 /** Runs `body`, and says why there is no answer if it takes long. */
