@@ -177,6 +177,11 @@ export const sourceFaults = {
     exit: 2,
     says: 'the upload of the HyDFS file {name} has not finished; wait for it, or if it was cut off, run `rainstorm fs rm {name}` and create the file again',
   },
+  SOURCE_ABSENT: {
+    domain: 'environment',
+    exit: 1,
+    says: 'waiting for {source}, which is missing; put it back or create it, and the job will continue by itself',
+  },
   SOURCE_LOG_GONE: {
     domain: 'user',
     exit: 1,

@@ -74,6 +74,12 @@ function isPhase(state: string): state is AttemptPhase {
   return PHASES.has(state);
 }
 
+const OUTAGE_CODES: ReadonlySet<string> = new Set([
+  'CONNECTOR_WAITING',
+  'SOURCE_ABSENT',
+  'TABLE_NOT_RELOADED',
+]);
+
 /** Stores the figures of `report` in the gauge, which is changed in place. Returns the counts. */
 function updateGauge(
   { gauge }: AttemptRecord,
@@ -99,7 +105,7 @@ function updateGauge(
   gauge.views = views;
   gauge.copies = copies;
   const { fault } = report;
-  const isOutage = fault?.code === 'CONNECTOR_WAITING' || fault?.code === 'TABLE_NOT_RELOADED';
+  const isOutage = fault !== null && OUTAGE_CODES.has(fault.code);
   // A failure does not end the outage, or a running command would announce that the connection is back.
   if (report.state !== 'failed') gauge.outage = isOutage ? fault.message : null;
   const isUnreachable = isOutage && fault.parameters.kind === 'unavailable';

@@ -94,6 +94,7 @@ export class FollowedLog {
   #bytesBefore = 0;
   #crcBefore = 0;
   #rotatedAt = 0;
+  #isMissing = false;
 
   private constructor(options: FollowedLogOptions) {
     this.#options = options;
@@ -167,6 +168,11 @@ export class FollowedLog {
   get growing(): number {
     const newest = this.#unread ?? this.#newestOpen;
     return newest?.place.identity.inode ?? 0;
+  }
+
+  /** No file was at the path when the open ones were last read to their ends. */
+  get isMissing(): boolean {
+    return this.#isMissing;
   }
 
   /** Everything that the log had at the last read has been taken, and only one file is open. */
@@ -304,6 +310,7 @@ export class FollowedLog {
    */
   async #takeFromNext(wanted: Wanted): Promise<LogCut | 'changed' | null> {
     const live = await logFileAt(this.#options.path);
+    this.#isMissing = live === null;
     const files = this.#files;
     const newest = this.#newestOpen;
     if (newest !== undefined) {

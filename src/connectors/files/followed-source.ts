@@ -12,6 +12,7 @@ import { openLocalInput } from '../local-input.ts';
 import type { Source, SourceEnd, SourceOptions, SourceStep } from '../source.ts';
 import { checkFileColumns } from '../text/file-columns.ts';
 import { readBytesFor } from '../text/text-source.ts';
+import { Absence } from './absence.ts';
 import { rejectLine } from './broken-lines.ts';
 import { hasHead } from './file-head.ts';
 import { FileWatch } from './file-watch.ts';
@@ -59,6 +60,8 @@ export class FollowedSource implements Source {
   readonly isReplayable = false;
   readonly #log: FollowedLog;
   readonly #watch: FileWatch;
+  /** Null for one of many logs, which may come and go. */
+  readonly #absence: Absence | null;
   /** A single log polls its file. For one of many, the set calls `look`. */
   readonly #polls: boolean;
   readonly #hasEnded: boolean;
@@ -80,6 +83,7 @@ export class FollowedSource implements Source {
     this.#hasEnded = options.until !== null; // the task's log has all records up to there
     this.#options = { ...options, warn: warnings.warn };
     this.#polls = isAlone;
+    this.#absence = isAlone ? new Absence(path, options) : null;
     this.#watch = new FileWatch(options.clock, () => this.look(), isAlone);
   }
 
@@ -204,6 +208,8 @@ export class FollowedSource implements Source {
       this.#isDirty = false;
       const cut = await this.#log.take(first, most);
       this.#watch.follow(this.name, this.#log.growing);
+      // A log that was renamed is still the input, as long as it grows.
+      this.#absence?.note(cut === null && this.#log.isMissing);
       if (cut === null) continue;
       // Without polling, nothing else would reveal that the file just read had already been
       // rotated.

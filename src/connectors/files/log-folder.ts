@@ -9,6 +9,9 @@ import {
   withoutCompressionSuffix,
 } from './rotated-names.ts';
 
+/** A log that is missing for so long was deleted, not rotated. */
+export const DELETED_MS = 5000;
+
 export interface LogFile {
   readonly path: string;
   readonly inode: number;

@@ -16,7 +16,7 @@ import { TableLogs } from '../commit-logs/table-formats.ts';
 import { FolderIndex } from '../files/folder-index.ts';
 import { CountedWarnings, FollowedSource, isPast } from '../files/followed-source.ts';
 import { Writers } from '../files/last-line.ts';
-import { type LogFile, logFileAt } from '../files/log-folder.ts';
+import { DELETED_MS, type LogFile, logFileAt } from '../files/log-folder.ts';
 import { fileLocation } from '../locations.ts';
 import { withPartitionFields } from '../paths/partitions.ts';
 import {
@@ -54,8 +54,6 @@ const LOOK_MS = 500;
 /** Looking takes at most this part of the time, however many files there are. */
 const LOOK_SHARE = 0.2;
 const LOOKS_AT_ONCE = 32;
-/** A log that is missing for so long was deleted, not rotated. */
-const DELETED_MS = 5000;
 /** Length of a record before any has been seen. */
 const RECORD_BYTES_GUESS = 128;
 

@@ -93,7 +93,8 @@ export class SourceOutages {
   waitsFor(reason: Fault | null): void {
     const { waitsFor, log, services } = this.#context;
     waitsFor?.(reason);
-    if (reason === null) return;
+    // A missing log counts as read to its end, so no query waits for it.
+    if (reason === null || reason.code === 'SOURCE_ABSENT') return;
     for (const message of this.#warnings.splice(0)) {
       this.#events
         .warn({ topic: message, message })
