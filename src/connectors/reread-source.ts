@@ -113,6 +113,10 @@ export class RereadSource implements Source {
     return this.#source.isReachable !== false;
   }
 
+  get hasGivenAll(): boolean {
+    return this.#source.hasGivenAll === true;
+  }
+
   get checkedAt(): number | undefined {
     return this.#source.checkedAt;
   }

@@ -156,6 +156,11 @@ export interface Source {
   readonly splits?: Splits | undefined;
   /** False while its server cannot be reached: no split counts as idle then. */
   readonly isReachable?: boolean;
+  /**
+   * It knows of no records that it has not given, although it has not said that it is idle. After
+   * `waiting`, it then has no lag even if it is not `isReachable`.
+   */
+  readonly hasGivenAll?: boolean;
   /** True while a source that connects only as it reads has yet to hear from its server. */
   readonly isConnecting?: boolean;
   /**

@@ -35,3 +35,23 @@ test('a followed file that is missing is an outage, until it is back', async (t)
   renameSync(place.path('gone.txt'), place.path('in.txt'));
   await listedAs(place, ['caught-up']);
 });
+
+test('a source function that has yielded nothing new is not behind', async (t) => {
+  const place = new Place(t);
+  place.write(
+    'quiet.py',
+    `import threading, rainstorm
+
+def fetch(position=0):
+    yield 'one', 1
+    threading.Event().wait()
+
+events = rainstorm.source(fetch)
+events.transform(lambda event: event)
+events.run()
+`,
+  );
+  const job = started(t, place, ['run', 'quiet.py']);
+  await until(() => job.stdout().includes('one'), { what: 'the first result' });
+  t.like(await listedAs(place, ['caught-up', 'behind']), { lagMs: 0 });
+});

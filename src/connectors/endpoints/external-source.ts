@@ -135,6 +135,10 @@ export class ExternalSource implements Source {
     return !isBroken && this.#connection?.opened.isReachable !== false;
   }
 
+  get hasGivenAll(): boolean {
+    return this.#connected?.hasGivenAll === true;
+  }
+
   get checkedAt(): number | undefined {
     return this.#connection?.opened.checkedAt;
   }

@@ -36,6 +36,7 @@ const source: SourceConnector<z.output<typeof sourceOptions>, null> = {
     return PythonSource.open(process, task, {
       tables: [{ url: context.url, task }],
       hasLastCalls: context.options.acknowledges === true,
+      mayBlock: true,
     });
   },
 };

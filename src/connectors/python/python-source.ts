@@ -71,6 +71,8 @@ export interface PythonSourceOptions {
   readonly tables: readonly TableOptions[];
   /** False if it has no last calls, so that its process can simply be killed. */
   readonly hasLastCalls: boolean;
+  /** It may wait for new records without ever saying that it is idle. */
+  readonly mayBlock?: boolean;
 }
 
 interface Opened {
@@ -78,6 +80,7 @@ interface Opened {
   readonly tables: readonly PythonTable[];
   readonly splits: readonly string[];
   readonly hasLastCalls: boolean;
+  readonly mayBlock: boolean;
 }
 
 export class PythonSource implements Source {
@@ -98,6 +101,7 @@ export class PythonSource implements Source {
   /** By the number of its source, each table of the copy that is under way. */
   readonly #copies = new Map<number, TableCopy>();
   readonly #hasLastCalls: boolean;
+  readonly #mayBlock: boolean;
   /** The splits that have not ended, and whether each is idle. Without splits, there is one, null. */
   readonly #isIdle: Map<string | null, boolean>;
   /** The standing request (2). It stays if it fails, so that the next `take` throws. */
@@ -109,7 +113,7 @@ export class PythonSource implements Source {
   private constructor(
     process: PythonProcess,
     task: SourceOptions,
-    { position, tables, splits, hasLastCalls }: Opened,
+    { position, tables, splits, hasLastCalls, mayBlock }: Opened,
   ) {
     const wanted = tables[0].spec.splits;
     this.name = process.url;
@@ -121,6 +125,7 @@ export class PythonSource implements Source {
     this.#tables = tables;
     this.#open = new Set(tables.filter(({ isNew }) => position.isInTransaction && !isNew));
     this.#hasLastCalls = hasLastCalls;
+    this.#mayBlock = mayBlock;
     this.#isIdle = new Map((splits.length > 0 ? splits : [null]).map((split) => [split, false]));
     this.#committed = this.position.saved;
   }
@@ -128,7 +133,7 @@ export class PythonSource implements Source {
   static async open(
     process: PythonProcess,
     task: SourceOptions,
-    { request, tables: options, hasLastCalls }: PythonSourceOptions,
+    { request, tables: options, hasLastCalls, mayBlock = false }: PythonSourceOptions,
   ): Promise<PythonSource> {
     const position = (task.from as PythonPosition | null) ?? { saved: null };
     const tables = options.map((table) => new PythonTable(table, tableState(position, table)));
@@ -146,6 +151,7 @@ export class PythonSource implements Source {
       position,
       tables,
       hasLastCalls,
+      mayBlock,
     });
   }
 
@@ -156,6 +162,11 @@ export class PythonSource implements Source {
   get isReachable(): boolean {
     // With splits, the engine knows which of them are idle.
     return this.#hasJustRead || this.splits !== undefined || this.#isAllIdle;
+  }
+
+  get hasGivenAll(): boolean {
+    const knowsOfMore = this.isInTransaction || (this.#lag?.records ?? 0) > 0;
+    return this.#mayBlock && !knowsOfMore;
   }
 
   get isInTransaction(): boolean {

@@ -52,7 +52,9 @@ export class SourceLag {
    */
   took(step: SourceStep, since: number): void {
     if (step.kind === 'records' && step.count > 0) this.#unacked.add(since);
-    if (step.kind === 'records' || this.#source.isReachable === false) return;
+    const { isReachable, hasGivenAll } = this.#source;
+    const mayHaveMore = isReachable === false && hasGivenAll !== true;
+    if (step.kind === 'records' || mayHaveMore) return;
     // The source has been read to its present end.
     this.#startedAt = null;
     this.#unread.clear();
