@@ -16,10 +16,13 @@ const notes: Readonly<Partial<Record<JobState, Note>>> = {
   failed: ['job-ended', 'failed'],
 };
 
+/** A job is suspended too if it is found live after its process has ended. */
+const INTERRUPTED: Note = ['job-interrupted', 'is suspended, because its process had ended'];
+
 /** Writes a line of the job log about the state that the job has just come into. */
 export function noteMove(job: JobTurn): void {
   const { state, reason, name } = job.record;
-  const note = notes[state];
+  const note = state === 'suspended' && job.run.held ? INTERRUPTED : notes[state];
   if (note === undefined) return;
   const why = reason === null ? '' : `: ${reason}`;
   job.note({ kind: note[0], text: `job ${name} (${job.id}) ${note[1]}${why}` });

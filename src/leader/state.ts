@@ -67,6 +67,7 @@ export interface JobEvent {
     | 'job-submitted'
     | 'job-started'
     | 'job-suspended'
+    | 'job-interrupted'
     | 'job-updated'
     | 'job-ended'
     | 'task-started'

@@ -198,6 +198,7 @@ export function stateChanges(
     const how = text.replace(/^job \S+ \(\w+\) /, '');
     if (kind === 'job-ended') add(at, how, false);
     else if (kind === 'job-suspended') add(at, 'was suspended', false);
+    else if (kind === 'job-interrupted') add(at, 'was suspended after its process died', false);
     else if (kind === 'job-submitted' || kind === 'job-started') {
       if (!isLive) add(at, how.startsWith('is retrying') ? how : 'was resumed', true);
       else if (kind === 'job-submitted') add(at, how, true);

@@ -166,6 +166,7 @@ test('a stop is kept when the job is suspended, killed or failed on the way', as
   const { leader } = after;
   after.join('h:1#2');
   t.is(leader.job(job)?.state, 'suspended');
+  t.is(leader.job(job)?.events.at(-1)?.kind, 'job-interrupted');
   await leader.resume(job);
   const [{ stage, index, epoch }] = leader.tasks(job);
   while (!after.orders.some((order) => order.kind === 'task-stop')) await null;

@@ -94,6 +94,14 @@ test('every change of state within a minute is an event of its own', (t) => {
   );
 });
 
+test('a job whose process was killed is not shown as merely suspended', (t) => {
+  const view = { name: 'parking', state: 'suspended', reason: null, endedAt: null } as const;
+  const changes = stateChanges([{ at: 1, kind: 'job-interrupted', text: '' }], view, 10);
+  t.deepEqual(changes, [
+    { at: 1, text: 'parking was suspended after its process died', isBad: false },
+  ]);
+});
+
 test('the newest event matches the state of the job, however far the log trails', (t) => {
   const expected = {
     running: /submitted|resumed|retrying/,
