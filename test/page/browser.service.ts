@@ -133,6 +133,10 @@ testUnless(
     await second.kill();
     await sees(page, 'Yes, on 2 of 3 nodes');
     await sees(page, /^died \d+ s ago$/);
+    const overflow = await page
+      .locator('#nodes .scroll')
+      .evaluate(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth);
+    t.is(overflow, 0, 'the table of nodes fits');
     for (const colorScheme of ['light', 'dark'] as const) {
       await page.emulateMedia({ colorScheme });
       t.deepEqual(await accessProblems(page), [], colorScheme);
