@@ -155,6 +155,12 @@ testUnless(
     await page.goBack();
     await panelOf('oldest').waitFor();
 
+    await openTab(page, 'Log');
+    const task = page.getByLabel('Show the log of');
+    await task.selectOption('1-0');
+    await page.reload();
+    t.is(await task.inputValue(), '1-0');
+
     const messages = {
       'f00f00f00/tasks': /^Cannot open this link: .*f00f00f00/,
       'b/nonsense': /^There is no tab named nonsense/,

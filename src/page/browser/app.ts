@@ -73,8 +73,8 @@ function useLink(): [Link, Show] {
     return () => window.removeEventListener('hashchange', read);
   }, []);
   const show: Show = useCallback(
-    (job, tab, tuple = '') => {
-      const hash = writeLink({ token: link.token, job, tab, tuple });
+    (job, tab, subject = '') => {
+      const hash = writeLink({ token: link.token, job, tab, subject });
       if (hash !== location.hash) history.pushState(null, '', hash);
       setLink(readLink(hash));
     },

@@ -5,14 +5,14 @@ export interface Link {
   readonly token: string;
   readonly job: string | null;
   readonly tab: Tab;
-  /** Whose way is shown; empty for none. */
-  readonly tuple: string;
+  /** What the tab shows: the record that is traced, or the task of a log. Empty for none. */
+  readonly subject: string;
   /** What is wrong with the link; empty if nothing is. */
   readonly problem: string;
 }
 
 /** Opens a tab of a job. */
-export type Show = (job: string, tab: Tab, tuple?: string) => void;
+export type Show = (job: string, tab: Tab, subject?: string) => void;
 
 const tabs: readonly Tab[] = [
   'charts',
@@ -25,17 +25,17 @@ const tabs: readonly Tab[] = [
   'proof',
 ];
 
-/** `TOKEN/JOB/TAB/TUPLE` */
+/** `TOKEN/JOB/TAB/SUBJECT` */
 export function readLink(fragment: string): Link {
   const [token, ...encoded] = fragment.replace(/^#/, '').split('/');
-  const start = { token, job: null, tab: 'charts', tuple: '', problem: '' } as const;
+  const start = { token, job: null, tab: 'charts', subject: '', problem: '' } as const;
   const parts = decoded(encoded);
   if (parts === null) return { ...start, problem: 'This link is damaged, or was cut off.' };
-  const [job = '', tab = '', tuple = ''] = parts;
+  const [job = '', tab = '', subject = ''] = parts;
   if (job === '') return start;
   const known = tabs.find((each) => each === (tab || start.tab));
   if (known === undefined) return { ...start, job, problem: `There is no tab named ${tab}.` };
-  return { ...start, job, tab: known, tuple };
+  return { ...start, job, tab: known, subject };
 }
 
 /** Null if a part has an invalid escape. */
@@ -48,8 +48,8 @@ function decoded(parts: readonly string[]): string[] | null {
   }
 }
 
-export function writeLink({ token, job, tab, tuple }: Omit<Link, 'problem'>): string {
+export function writeLink({ token, job, tab, subject }: Omit<Link, 'problem'>): string {
   if (job === null) return `#${token}`;
-  const parts = [job, tab, ...(tuple === '' ? [] : [tuple])];
+  const parts = [job, tab, ...(subject === '' ? [] : [subject])];
   return `#${token}/${parts.map(encodeURIComponent).join('/')}`;
 }

@@ -7,9 +7,14 @@ const FOLLOW_MS = 2000;
 /** So much of a log that is followed for long is kept. */
 const SHOWN_CHARS_MAX = 512 * 1024;
 
+interface LogProps extends TabProps {
+  /** `STAGE-INDEX` of a task; empty for the job. */
+  readonly chosen: string;
+  readonly choose: (task: string) => void;
+}
+
 /** The end of a log, and what follows. */
-export function LogTab({ api, card }: TabProps): ComponentChild {
-  const [chosen, setChosen] = useState('');
+export function LogTab({ api, card, chosen, choose }: LogProps): ComponentChild {
   const [text, setText] = useState('');
   const [node, setNode] = useState('');
   const box = useRef<HTMLPreElement>(null);
@@ -46,7 +51,7 @@ export function LogTab({ api, card }: TabProps): ComponentChild {
       current !== null && current.scrollHeight - current.scrollTop < 2 * current.clientHeight + 60;
     if (isAtEnd) current.scrollTop = current.scrollHeight;
   }, [text]);
-  const choose = (event: Event): void => setChosen((event.target as HTMLSelectElement).value);
+  const onChange = (event: Event): void => choose((event.target as HTMLSelectElement).value);
   return h(
     'div',
     { class: 'log' },
@@ -56,7 +61,7 @@ export function LogTab({ api, card }: TabProps): ComponentChild {
       'Show the log of ',
       h(
         'select',
-        { value: chosen, onChange: choose },
+        { value: chosen, onChange },
         h('option', { value: '' }, 'the job'),
         card.tasks.map(({ name, stage, index }) =>
           h('option', { key: name, value: `${stage}-${index}` }, name),

@@ -34,7 +34,7 @@ const tabs: Readonly<Record<Tab, string>> = {
 
 /** One job in detail. */
 export function Panel({ api, card, reach, link, show, mayStop }: PanelProps): ComponentChild {
-  const { tab, tuple } = link;
+  const { tab, subject } = link;
   const heading = useRef<HTMLDivElement>(null);
   // The panel is below all jobs, so a choice would otherwise change nothing on the screen.
   useEffect(() => {
@@ -47,6 +47,7 @@ export function Panel({ api, card, reach, link, show, mayStop }: PanelProps): Co
   );
   const props = { key: card.job, api, card, reach };
   const follow = (id: string): void => show(card.job, 'way', id);
+  const choose = (task: string): void => show(card.job, 'log', task);
   return h(
     'section',
     { id: 'panel', class: 'panel', tabIndex: -1, 'aria-label': `Details of ${card.name}` },
@@ -64,8 +65,8 @@ export function Panel({ api, card, reach, link, show, mayStop }: PanelProps): Co
     tab === 'samples' ? h(SamplesTab, props) : null,
     tab === 'tasks' ? h(TasksTab, { ...props, mayStop }) : null,
     tab === 'letters' ? h(LettersTab, { ...props, follow }) : null,
-    tab === 'way' ? h(WayTab, { ...props, tuple, follow }) : null,
-    tab === 'log' ? h(LogTab, props) : null,
+    tab === 'way' ? h(WayTab, { ...props, tuple: subject, follow }) : null,
+    tab === 'log' ? h(LogTab, { ...props, chosen: subject, choose }) : null,
     tab === 'proof' ? h(ProofTab, props) : null,
   );
 }
