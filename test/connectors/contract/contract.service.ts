@@ -14,7 +14,7 @@ import {
 import { folderSink } from './folders.ts';
 import { pythonSink, pythonSource } from './functions.ts';
 import { RETRY_LIMIT, testsOf } from './rules.ts';
-import { s3Sink, s3Source, webhookSink } from './web.ts';
+import { objectTable, s3Sink, s3Source, webhookSink } from './web.ts';
 
 process.env.RAINSTORM_RETRY_LIMIT = RETRY_LIMIT;
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
@@ -27,6 +27,7 @@ test.after.always(() => postgres.remove());
 const subjects = {
   'folder sink': folderSink,
   'http sink': webhookSink,
+  'objects source': objectTable,
   'postgres sink': postgresSink(postgres),
   'postgres source': postgresSource(postgres),
   'python sink': pythonSink,
@@ -59,7 +60,7 @@ test('every source and sink takes part in the failure contract', (t) => {
       .filter((side) => side in connector)
       .map((side) => `${connector.kind} ${side}`),
   );
-  // A download ends with the submission, and a listener is the server.
-  const elsewhere = ['http source', 'kafka sink', 'kafka source'];
+  // A download ends with the submission, a listener is the server, and local files have none.
+  const elsewhere = ['files source', 'http source', 'kafka sink', 'kafka source'];
   t.deepEqual(sides.sort(), [...Object.keys(subjects), ...elsewhere].sort());
 });

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { systemClock } from '../../../src/core/index.ts';
 import type { Pipeline, Subject } from './rules.ts';
-import { fileTo, idOf, lineOf, type Tools, toFile } from './tools.ts';
+import { fileTo, idOf, lineOf, readFrom, type Tools, toFile } from './tools.ts';
 
 interface Answer {
   readonly status: number;
@@ -187,5 +187,33 @@ export const s3Source: Subject<Tools> = {
   }),
   badRecords: 'objects are read as files are',
   hugeRecord: 'objects are read as files are',
+  slow: 'a source sends no batches',
+};
+
+export const objectTable: Subject<Tools> = {
+  ...statusRules(({ place }) => {
+    const objects = new Map<string, Buffer>();
+    const add = (ids: readonly number[]) => {
+      for (const id of ids) objects.set(`items/${id}`, Buffer.from(lineOf(id)));
+    };
+    const scriptAt = (port: number): string => {
+      const secret = place.write('secret', 'test-secret');
+      const options = `endpoint=http://127.0.0.1:${port}&keyId=test&secret.file=${secret}&poll=100ms`;
+      const lines = [
+        'import json, rainstorm',
+        `changes = rainstorm.files('s3://test/items/?${options}', follow=True).changes()`,
+        "changes.filter(lambda change: change['after'])",
+        "changes.transform(lambda change: json.loads(change['after']['text']))",
+        "changes.to('out.jsonl').run()",
+      ];
+      return place.write('job.py', lines.join('\n'));
+    };
+    return {
+      handle: bucketOf(objects),
+      jobAt: (port) => ({ words: ['run', scriptAt(port)], read: readFrom(place), add }),
+    };
+  }),
+  badRecords: 'an object is rejected as a file is, in `file-table.test.ts`',
+  hugeRecord: 'an object is rejected as a file is, in `file-table.test.ts`',
   slow: 'a source sends no batches',
 };
