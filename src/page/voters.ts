@@ -33,7 +33,7 @@ export function leaderlessText(cluster: Deciding): string {
 }
 
 /**
- * What is sure of the files during an election. The decisions about them are older than the deaths that nobody
+ * What is sure of the files during an election. The decisions about them are older than the deaths that no leader
  * could act on, so each dead node may have had a copy of any file.
  */
 export function leaderlessFiles({ points, members }: ClusterFacts): Omit<Answer, 'question'> {

@@ -211,14 +211,14 @@ test('late records count as processed only if the job handles them', (t) => {
 test('dead letters and failed jobs are named', (t) => {
   const dead = [stage('source', { in: 9, out: 9 }), stage('clean', { in: 9, dead: 37 })];
   t.is(saysOf([job(dead)])[2], '! No, 37 failed | parking: stage clean');
-  const mended = see([
+  const repaired = see([
     {
       ...job(dead),
       health: healthOf(job(dead).view, { letters: { total: 37, open: 0 }, gaps: [] }),
     },
   ]);
-  t.is(mended.answers[2].says, 'Yes');
-  t.like(mended.jobs[0].flow[2], { name: 'clean', dead: 0 });
+  t.is(repaired.answers[2].says, 'Yes');
+  t.like(repaired.jobs[0].flow[2], { name: 'clean', dead: 0 });
   const failed = job([], {
     state: 'failed',
     reason: 'match[0]: no space\nmore',
